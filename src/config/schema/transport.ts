@@ -171,7 +171,7 @@ export const transportSchema = v.strictObject({
     duration(
       { min: 10, max: HOUR_MS },
       {
-        what: 'Interval at which the certificates of open connections are checked for expiry and against the deny list.',
+        what: 'Interval at which the certificates of open connections are checked for expiry and against the deny list. A connection whose CA is no longer trusted takes calls for about this long.',
       },
     ),
     5_000,

@@ -452,12 +452,17 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     this.lanes?.onHello(ack);
     if (this.lanes !== undefined) this.probes.onHello(ack.features, this.lanes.control);
     this.owner.onHello(this, ack);
-    if (ack.fingerprint !== undefined && peer !== undefined && ack.fingerprint !== peer.fingerprint) {
-      // The server has restarted with a renewed certificate, and the resumed session would expire with the old one.
-      this.connection?.discardSession?.();
-      this.onWornOut();
-    }
+    this.adoptLifetime(ack);
     return true;
+  }
+
+  private adoptLifetime({ ageMsMax, fingerprint }: HelloAck): void {
+    const { lifetime, peer } = this.connection as Connection;
+    if (lifetime !== undefined && ageMsMax !== undefined) lifetime.ageMsMax = ageMsMax;
+    if (fingerprint === undefined || peer === undefined || fingerprint === peer.fingerprint) return;
+    // The server has restarted with a renewed certificate, and the resumed session would expire with the old one.
+    this.connection?.discardSession?.();
+    this.onWornOut();
   }
 
   private violation(what: string): false {

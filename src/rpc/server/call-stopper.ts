@@ -58,7 +58,9 @@ export interface StoppableCall {
   readonly isResumable?: boolean;
   /** Whether a drain stops it instead of waiting for it. @internal */
   readonly isStoppedByDrain?: boolean;
-  /** Whether its caller reopens it, so that it need not keep a retired connection open. @internal */
+  /** As in its method's definition. @internal */
+  readonly isWatch?: boolean;
+  /** Whether it is a stream of the application that can leave a retired connection now. @internal */
   readonly isMovable?: boolean;
   stop(error: RpcError): void;
 }

@@ -8,6 +8,7 @@ import {
   type PeerIdentity,
   RpcError,
   type SocketAddress,
+  type Timer,
   unmappedAddress,
 } from '../../base/index.js';
 import type { CloseReason, Connection, TrafficClass } from '../../transport/index.js';
@@ -63,8 +64,6 @@ export class ConnectionCalls implements MessageReceiver {
   readonly dialect: Dialect;
   /** Whether the caller is this worker's own client. */
   readonly isOwn: boolean;
-  /** Whether the client has replaced the connection. @internal */
-  isRetired = false;
   private readonly hello: Hello;
   private readonly callerClock: CallerClock | undefined;
   private readonly flow: FlowControl | undefined;
@@ -75,6 +74,7 @@ export class ConnectionCalls implements MessageReceiver {
   /** The slots taken by application calls. */
   private userCalls = 0;
   private hasEnded = false;
+  private moveTimer: Timer | undefined;
   /** Also covers the node's deny file, which the access policy does not know. */
   private isClosedAsDenied = false;
   private pausedLanes = 0;
@@ -105,6 +105,11 @@ export class ConnectionCalls implements MessageReceiver {
   /** Whether the connection has ended, so that no answer can be sent. */
   get closed(): boolean {
     return this.hasEnded;
+  }
+
+  /** Whether the client has replaced the connection. @internal */
+  get isRetired(): boolean {
+    return this.moveTimer !== undefined;
   }
 
   /** Whether no handler is running or about to start, so that no further answer can share a packet. */
@@ -441,12 +446,20 @@ export class ConnectionCalls implements MessageReceiver {
       stopper.stop(unawaited, RpcError.of('DRAINING', `${this.server.identity.id} is draining`));
   }
 
-  /** Ends the streams that their callers reopen on another connection. The client closes this one after its last call. @internal */
-  retire(stopper: CallStopper): void {
+  /**
+   * Ends the streams that their callers reopen on another connection. The client closes this one after its last call.
+   *
+   * @param delayMs how long the application's streams may take to finish instead, because a move restarts their handlers
+   * @internal
+   */
+  retire(stopper: CallStopper, delayMs: number): void {
     if (this.isRetired) return;
-    this.isRetired = true;
-    const movable = [...this.watched.values()].filter(({ isMovable }) => isMovable === true);
-    stopper.stop(movable, movedError());
+    const move = (which: 'isWatch' | 'isMovable'): void => {
+      const streams = [...this.watched.values()].filter((call) => call[which] === true);
+      stopper.stop(streams, movedError());
+    };
+    this.moveTimer = this.server.clock.setTimer(delayMs, () => move('isMovable'), { unref: true });
+    move('isWatch');
   }
 
   /** Stops all calls, because the connection has ended. */
@@ -454,6 +467,7 @@ export class ConnectionCalls implements MessageReceiver {
     this.hasEnded = true;
     this.isClosedAsDenied = reason.by === 'local' && deniedIn(reason.message) !== undefined;
     this.deadlines.stop();
+    this.moveTimer?.cancel();
     const error = RpcError.of('CONNECTION_LOST', `the caller's connection ended (${reason.message})`);
     stopper.stop(this.watched.values(), error);
     this.watched.clear();

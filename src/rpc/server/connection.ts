@@ -126,7 +126,7 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
     if (type === FRAME.REQUEST) this.unary?.onRequest(lane, flags, callId, bytes, start, end);
     else if (type === FRAME.CANCEL) calls.cancel(callId, (flags & FLAG.LATE) !== 0);
     else if (FLOW_FRAMES.includes(type)) this.onFlowFrame(type, callId, bytes, start, end);
-    else if (type === FRAME.RETIRED) calls.retire(this.server.stopper);
+    else if (type === FRAME.RETIRED) calls.retire(this.server.stopper, this.connection.lifetime?.moveDelayMs ?? 0);
     else if (type === FRAME.HELLO) this.violation('a second hello');
     else if (type === FRAME.CLOCK) this.onClock(readTimestamp(bytes, start, end));
     else if (type === FRAME.PING) this.probes.onPing();
@@ -242,7 +242,7 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
     const { server } = this;
     const mark = beginFrame(lane.out, FRAME.HELLO_ACK, 0, 0);
     const bulkPort = server.bulkPort();
-    const fingerprint = this.connection.resumed ? this.connection.localFingerprint : undefined;
+    const { lifetime, resumed } = this.connection;
     const ack = {
       version,
       features: FEATURES.filter((feature) => hello.features.includes(feature)),
@@ -252,7 +252,8 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
       ...(hello.windowBytes === undefined ? {} : { windowBytes }),
       draining: server.draining && this.ownPeer === undefined,
       ...(bulkPort === undefined ? {} : { bulkPort }),
-      ...(fingerprint === undefined ? {} : { fingerprint }),
+      ...(lifetime === undefined ? {} : { ageMsMax: lifetime.ageMsMax }),
+      ...(lifetime !== undefined && resumed ? { fingerprint: lifetime.localFingerprint } : {}),
     };
     appendMessage(lane.out, encodeMessage({ ...ack, methods: server.announcedMethods }));
     endFrame(lane.out, mark);

@@ -6,6 +6,7 @@ import {
   TRAFFIC_CLASSES,
   type TrafficClass,
 } from '../../transport/index.js';
+import { NO_KEY } from '../fairness-key.js';
 import { RESUME_HEADER } from '../headers.js';
 import { hasStreamInput, hasStreamResult } from '../interceptor.js';
 import type { DelayProbes } from '../messages/delay-probes.js';
@@ -153,8 +154,14 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     return this.isResumable || (call?.isOfBackgroundWork === true && hasStreamResult(call.served.definition.kind));
   }
 
+  get isWatch(): boolean {
+    return this.call?.served.definition.isWatch === true;
+  }
+
+  /** A stream stays if its method has no slot to spare, because a waiting call would take its own, perhaps for good. */
   get isMovable(): boolean {
-    return this.isResumable || this.call?.served.definition.isWatch === true;
+    const { capacity, fairnessKey = NO_KEY } = this.call ?? {};
+    return this.isResumable && (capacity === undefined || (!capacity.pool.isFull && capacity.allowsKey(fairnessKey)));
   }
 
   /** Notifies the handler that the caller has stopped waiting, and ends the stream. */
@@ -227,7 +234,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     const { kind } = served.definition;
     this.calls.watch(callId, this);
     // The RETIRED frame may have overtaken this stream.
-    if (this.calls.isRetired && this.isMovable) throw movedError();
+    if (this.calls.isRetired && this.isWatch) throw movedError();
     this.writer = new MessageWriter(this.flow, this.stream, {
       id: callId,
       method: served,

@@ -47,6 +47,8 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
   readonly initiator: boolean;
   /** @internal */
   readonly startedMs: number;
+  /** @internal */
+  readonly lifetime: ConnectionLifetime;
   remote: SocketAddress;
   state: ConnectionState = 'connecting';
   peer: PeerIdentity | undefined;
@@ -59,7 +61,6 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
   private readonly target: ConnectTarget | undefined;
   private readonly streams: TcpStreamSet;
   private readonly expiry: IdleExpiry;
-  private readonly lifetime: ConnectionLifetime;
   /** The open links, starting with the control link. */
   private readonly links: TcpLink[] = [];
   private readonly byClass = new Map<TrafficClass, TcpLink>();
@@ -126,11 +127,6 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
   /** @internal */
   get standing(): Standing {
     return this.lifetime.standing;
-  }
-
-  /** @internal */
-  get localFingerprint(): string {
-    return this.host.tls.identity.fingerprint;
   }
 
   /** @internal */

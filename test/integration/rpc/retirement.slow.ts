@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { type NodeRole, RpcError, silentLogger } from '../../../src/base/index.js';
 import { type QuicEndpointOptions, RpcChannel, RpcServer } from '../../../src/node/standalone.js';
-import { defineService, implement, serverStream, serviceClient, unary } from '../../../src/rpc/index.js';
+import { defineService, implement, RESUME_HEADER, serverStream, serviceClient, unary } from '../../../src/rpc/index.js';
 import { systemClock, systemRandom } from '../../../src/system/index.js';
 import type { TlsPem } from '../../../src/transport/index.js';
 import type { QuicEndpoint } from '../../../src/transport/quic/index.js';
@@ -17,6 +17,7 @@ const Work = defineService('work', {
   caller: unary<void, string>(),
   hold: unary<void, string>(),
   feed: serverStream<void, string>(),
+  resumable: serverStream<void, string>({ resume: () => undefined }),
 });
 const DAY_MS = 86_400_000;
 const SIDES = ['worker', 'client'] as const;
@@ -58,7 +59,7 @@ describeTransports('an open connection', (endpoint) => {
     const date = { aheadMs: 0 };
     const clock = { ...systemClock, wallMs: () => systemClock.wallMs() + date.aheadMs };
     // A short keep-alive interval makes housekeeping frequent.
-    const transport = { keepAliveMs: 100, ...options.transport };
+    const transport = { keepAliveMs: 100, certificateCheckMs: 50, ...options.transport };
     const main = await endpoint(role, role, { ...options, tls, clock, transport });
     const bulk = await endpoint(role, role, { tls, clock, transport, trafficClass: 'bulk' });
     const reload = async (changed: Partial<TlsPem>) => {
@@ -86,6 +87,9 @@ describeTransports('an open connection', (endpoint) => {
         return peer.fingerprint;
       },
       hold,
+      async *resumable() {
+        yield await hold();
+      },
       async *feed() {
         yield await hold();
       },
@@ -164,11 +168,20 @@ describeTransports('an open connection', (endpoint) => {
       issuer: Authority,
       trusted: Authority[],
       sent: Authority[] = [],
-      options = {},
+      workerOptions = {},
       reloadIntervalMs = 0,
     ) {
-      const judge = await node(side, await pemOf(side, newCa, [newCa, ...trusted]), options, reloadIntervalMs);
-      const peer = await node(other, await pemOf(other, issuer, [newCa, ...trusted], sent));
+      const judge = await node(
+        side,
+        await pemOf(side, newCa, [newCa, ...trusted]),
+        side === 'worker' ? workerOptions : {},
+        reloadIntervalMs,
+      );
+      const peer = await node(
+        other,
+        await pemOf(other, issuer, [newCa, ...trusted], sent),
+        other === 'worker' ? workerOptions : {},
+      );
       const [worker, client] = side === 'worker' ? [judge, peer] : [peer, judge];
       return { judge, peer, worker, client };
     }
@@ -193,7 +206,7 @@ describeTransports('an open connection', (endpoint) => {
       expect(await finish()).to.deep.equal(['done', 'done']);
     });
 
-    it(`ends soon after its maximum age once the ${side} has removed the peer's CA`, async () => {
+    it(`ends soon after the worker's maximum age once the ${side} has removed the peer's CA`, async () => {
       const { judge, worker, client } = await nodesWith(oldCa, [oldCa], [], {
         transport: { connectionAgeMsMax: 1_000 },
       });
@@ -208,10 +221,20 @@ describeTransports('an open connection', (endpoint) => {
       const first = client.connections();
       const callBoth = () => Promise.all([work.caller(), work.caller(undefined, { priority: 'bulk' })]);
       await judge.reload({ ca: newCa.pem });
-      while (judge.main.counters.handshakesFailed < 2) await callBoth();
+      for (const endMs = Date.now() + 200; Date.now() < endMs; ) await callBoth();
       await peer.reload(await pemOf(other, newCa, [newCa]));
       expect(await finish()).to.deep.equal(['done', 'done']);
       while (first.some(({ state }) => state !== 'closed')) await callBoth();
+    });
+
+    it(`fails no call if the peer reloads its new certificate before the ${side} has the new CA`, async () => {
+      const { judge, peer, worker, client } = await nodesWith(oldCa, [oldCa]);
+      const { work } = await busy(worker, client);
+      const unknown = await authority('unknown');
+      await peer.reload(await pemOf(other, unknown, [newCa, unknown]));
+      while (judge.main.counters.handshakesFailed < 3)
+        await Promise.all([work.caller(), work.caller(undefined, { priority: 'bulk' })]);
+      expect(await work.caller()).to.equal(worker.connections()[0]?.peer?.fingerprint);
     });
 
     for (const expiring of ['root', 'intermediate']) {
@@ -231,6 +254,27 @@ describeTransports('an open connection', (endpoint) => {
         expect(await finish()).to.deep.equal(['done', 'done']);
       });
     }
+  }
+
+  for (const [connectionAgeMsMax, title, outcome] of [
+    [3_600_000, 'lets a stream with resume finish soon after its replacement', 'done'],
+    [1_000, 'moves a stream with resume that outlasts 10 % of the maximum age', 'DRAINING'],
+  ] as const) {
+    it(title, async () => {
+      const worker = await node('worker', await pemOf('worker', oldCa, [oldCa]), { transport: { connectionAgeMsMax } });
+      const client = await node('client', await pemOf('client', oldCa, [oldCa]));
+      const served = serve(worker);
+      const stream = dial(client, worker, 100).resumable(undefined, { headers: { [RESUME_HEADER]: '' } });
+      const first = stream[Symbol.asyncIterator]()
+        .next()
+        .then(
+          ({ value }) => value,
+          (error: RpcError) => error.reason,
+        );
+      await until('three replacements', () => client.main.counters.connectionsOpened > 3);
+      if (outcome === 'done') served.release();
+      expect(await first).to.equal(outcome);
+    });
   }
 
   it('starts no handler for an untrusted client that ignores the request to reconnect', async () => {

@@ -7,6 +7,7 @@ import { ActorCluster } from '../actors/actor-cluster.js';
 const Work = defineService('work', {
   wait: unary<number, void>(),
   count: serverStream<number, number>({ resume: (_from, last) => last + 1 }),
+  single: serverStream<number, number>({ resume: (_from, last) => last + 1, concurrency: 1 }),
   plain: serverStream<number, number>(),
   quiet: serverStream<number, number>({ resume: (from) => from }),
 });
@@ -27,7 +28,9 @@ async function start(workerCount: number) {
     async function* quiet(untilMs: number) {
       yield await cluster.sleep(untilMs - cluster.clock.nowMs()).then(() => 0);
     }
-    return cluster.worker(id, [implement(Work, { wait: (ms) => cluster.sleep(ms), count, plain: count, quiet })]);
+    return cluster.worker(id, [
+      implement(Work, { wait: (ms) => cluster.sleep(ms), count, single: count, plain: count, quiet }),
+    ]);
   };
   const workers = Array.from({ length: workerCount }, (_, index) => startWorker(`w${index + 1}`));
   const client = cluster.client();
@@ -58,6 +61,16 @@ describe('at the maximum age of their connection', () => {
   it('streams with resume move before their first message, without a retry', async () => {
     const { cluster, work } = await start(1);
     expect(await cluster.run(read(work.quiet(cluster.clock.nowMs() + 3.5 * AGE_MS)))).to.deep.equal([0]);
+  });
+
+  it('a stream with resume keeps a slot that another call waits for', async () => {
+    const { cluster, work, starts } = await start(1);
+    const first = read(work.single(0));
+    await cluster.pass(1_000);
+    const second = read(work.single(34));
+    await cluster.pass(3 * AGE_MS);
+    expect(starts).to.deep.equal(['work.single w1']);
+    expect(await cluster.run(Promise.all([first, second]))).to.deep.equal([NUMBERS, [34]]);
   });
 
   it('watches move without a gap, so that the connections to a director close', async () => {
