@@ -129,6 +129,7 @@ export function assembleClient(
   });
   const workers: WorkerSet = workerSet(options, table, watcher, { router, queue, reporter });
   const env: CallEnvironment = {
+    watcher,
     router,
     workers,
     silenceMs: settings.rpc.silenceMs,

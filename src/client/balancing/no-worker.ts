@@ -8,13 +8,20 @@ import type { WorkerRoute } from './route.js';
  * from workers that are missing or do not accept calls (`NO_WORKER`), and suggests a name that workers serve.
  *
  * @param all every worker that the client knows
+ * @param registryError why the client cannot follow the registry, if it cannot
  */
-export function noWorker(route: WorkerRoute<RemoteWorker>, all: readonly RemoteWorker[]): RpcError {
+export function noWorker(
+  route: WorkerRoute<RemoteWorker>,
+  all: readonly RemoteWorker[],
+  registryError?: RpcError,
+): RpcError {
+  // When a CA expires, the workers lose their leases, so only the rejection by a director still shows the cause.
+  const cause = registryError?.reason === 'UNAUTHENTICATED' ? `; ${registryError.message}` : '';
   const { method, filterText, workers } = route;
   const which = `serves ${method}${filterText === undefined ? '' : ` and matches ${JSON.stringify(filterText)}`}`;
   if (workers.length > 0) {
     const message = `no worker that ${which} accepts calls at the moment (${workers.length} known)`;
-    return RpcError.of('NO_WORKER', message + unreadyNote(workers) + missingNote(workers));
+    return RpcError.of('NO_WORKER', message + unreadyNote(workers) + missingNote(workers) + cause);
   }
   const names = servedNames(all);
   if (names.has(method)) {
@@ -29,7 +36,7 @@ export function noWorker(route: WorkerRoute<RemoteWorker>, all: readonly RemoteW
   const hint = similar === undefined ? '' : `; did you mean ${similar}?`;
   const service = method.slice(0, method.lastIndexOf('.') + 1);
   const isServiceThere = [...names].some((name) => name.startsWith(service) && !name.includes('.', service.length));
-  return RpcError.of(isServiceThere ? 'METHOD_UNKNOWN' : 'NO_WORKER', `no worker serves ${method}${hint}`);
+  return RpcError.of(isServiceThere ? 'METHOD_UNKNOWN' : 'NO_WORKER', `no worker serves ${method}${hint}${cause}`);
 }
 
 /** Returns the end of an error message that names the reason of an unready worker. Empty if all are ready. */

@@ -1,4 +1,4 @@
-import type { Clock, NodeId, Quota, Random } from '../../base/index.js';
+import type { Clock, NodeId, Quota, Random, RpcError } from '../../base/index.js';
 import type { BackoffOptions, ChannelOptions, MethodCalls, RetryBudget } from '../../rpc/index.js';
 import type { TrafficClass } from '../../transport/index.js';
 import type { Router } from '../balancing/router.js';
@@ -12,6 +12,8 @@ import type { WaitingCalls } from './waiting-calls.js';
 export interface CallEnvironment {
   readonly router: Router<RemoteWorker>;
   readonly workers: WorkerSet;
+  /** Follows the registry. @internal */
+  readonly watcher?: { readonly lastError: RpcError | undefined };
   /** The option `rpc.silenceMs`. */
   readonly silenceMs: number;
   readonly waiting: WaitingCalls;

@@ -1,15 +1,19 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import {
   ClusterClient,
   Director,
+  defineService,
   formatAddress,
   formatMetrics,
   type NodeRole,
   silentLogger,
+  unary,
 } from '../../../src/index.js';
 import { type Authority, authority, issue } from '../../support/pki.js';
 import { rejects } from '../../support/rejects.js';
 
+const Work = defineService('work', { run: unary<void, void>() });
 const EXPIRED = { notAfter: new Date(Date.now() - 60_000) };
 
 /** The CA that has issued a node's certificate, and the content of its CA file. */
@@ -74,6 +78,26 @@ for (const protocol of ['quic', 'tcp'] as const) {
         connect(await authority('Sub', root, EXPIRED), root),
         /chain of this node, the intermediate CA "CN=Sub" expired at/,
       );
+    });
+
+    it('is named in the error of a call that finds no worker afterwards', async () => {
+      const root = await authority('Root');
+      await start(root, root);
+      const listen = formatAddress(director.address);
+      await using client = await ClusterClient.connect({
+        directors: listen,
+        ...(await optionsOf('client', [root, root])),
+      });
+      await director.close();
+      const expired = await authority('Sub', root, EXPIRED);
+      director = await Director.start({ listen, ...(await optionsOf('director', [expired, root])) });
+      const failure = () =>
+        client
+          .service(Work)
+          .run()
+          .then(() => '', String);
+      while (!(await failure()).includes('expired')) await sleep(20);
+      expect(await failure()).to.match(/no worker serves work.run; .*"CN=Sub" expired at/);
     });
 
     it('has no effect once its renewal is appended to the CA file', async () => {

@@ -17,7 +17,9 @@ export class BalancedPicker extends Picker {
     const worker = env.router.pick(route, options, failedAt) ?? this.pickUnready(route);
     if (worker !== undefined) return worker;
     // A worker that the call has waited for in vain has left the route, but explains the failure best.
-    const error = (route.workers.length === 0 ? this.awaiting?.error : undefined) ?? noWorker(route, env.router.known);
+    const error =
+      (route.workers.length === 0 ? this.awaiting?.error : undefined) ??
+      noWorker(route, env.router.known, env.watcher?.lastError);
     return this.awaitDemoted(route, error) ?? error;
   }
 

@@ -48,7 +48,7 @@ export class OwnerPicker extends Picker {
       this.owners[this.shard] = worker.record.id;
       return worker;
     }
-    const error = noWorker(route, env.router.known);
+    const error = noWorker(route, env.router.known, env.watcher?.lastError);
     // If any worker has served these shards, a lack of workers is treated as a deployment, not a wrong name.
     const waits = this.owners.length > 0 || route.workers.length > 0 || options?.waitForReady === true;
     return waits && error.retryable ? this.backOff(error) : error;
