@@ -164,7 +164,7 @@ export class DevelopmentCa {
 
   private validityFor(days: number | undefined): Pick<CertificateTemplate, 'notBeforeMs' | 'notAfterMs'> {
     if (this.notAfterMs <= Date.now()) {
-      const advice = `run \`flotilla certs init --force\` for a new one; ${RENEW_CA_ADVICE}`;
+      const advice = `${RENEW_CA_ADVICE}; for a new one, run \`flotilla certs init --force\``;
       throw new FlotillaError('CERT_INVALID', `the authority has expired; ${advice}`);
     }
     const notAfterMs = Math.min(Date.now() + (days ?? NODE_DAYS) * DAY_MS, this.notAfterMs);

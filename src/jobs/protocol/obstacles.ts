@@ -48,7 +48,10 @@ export function quotaAdvice({ largest }: FullShare): string {
   const keepCount = Math.floor(Math.max(succeeded, unsuccessful) / 2);
   const command = `flotilla jobs configure ${method} --keep-count ${keepCount}`;
   const retention = keepCount > 0 ? [`keep half as many ended jobs (\`${command}\`)`] : [];
-  const backlog = unfinished > 0 ? [`add workers for \`${method}\` or remove its unfinished jobs (${unfinished})`] : [];
+  const backlog =
+    unfinished > 0
+      ? [`add workers for \`${method}\`, resume it if it is paused, or remove its unfinished jobs (${unfinished})`]
+      : [];
   const remedies = unfinished > keepCount ? [...backlog, ...retention] : [...retention, ...backlog];
   return [...remedies, raise].join(', or ');
 }
