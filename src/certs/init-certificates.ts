@@ -1,4 +1,5 @@
-import { realpathSync } from 'node:fs';
+import type { X509Certificate } from 'node:crypto';
+import { existsSync, realpathSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
 import { escapeText, FlotillaError, messageOf, type NodeRole } from '../base/index.js';
 import { DENY_LIST_HEADER, denyFileOf } from './deny-file.js';
@@ -18,6 +19,7 @@ import {
   replaceKeyAndCertificate,
 } from './node-certificate.js';
 import { parseCertificates } from './pem.js';
+import { describeCertificate } from './read-certificate.js';
 import { hostNames, normalizeHosts } from './subject-names.js';
 
 export interface InitCertificatesOptions {
@@ -71,7 +73,7 @@ export async function initCertificates(options: InitCertificatesOptions): Promis
   if (options.renew !== true) return results;
   const handled = new Set(results.map(({ file }) => file));
   for (const file of certificatesIn(options.dir).filter((each) => !handled.has(each))) {
-    results.push(await renewOther(ca, file, options).catch((error: unknown) => skipped(file, messageOf(error))));
+    results.push(await renewOther(ca, file, options));
   }
   return results;
 }
@@ -119,18 +121,28 @@ async function initNode(
 
 /** Renews a certificate whose id is not among those of the options. Its private key may be on another machine. */
 async function renewOther(ca: DevelopmentCa, file: string, options: InitCertificatesOptions): Promise<InitializedFile> {
-  const pem = readRequired(file, 'it may be a broken link');
-  const certificates = parseCertificates(pem, file);
+  let pem: string;
+  let certificates: readonly X509Certificate[];
+  try {
+    pem = readRequired(file, 'it may be a broken link');
+    certificates = parseCertificates(pem, file);
+  } catch (error) {
+    return skipped(file, messageOf(error));
+  }
   const [leaf, ...otherLeaves] = certificates.filter((certificate) => !certificate.ca);
   if (leaf === undefined) return skipped(file, 'it is the certificate of an authority');
   if (otherLeaves.length > 0) return skipped(file, 'it has several node certificates');
   if (!ca.issued(leaf)) return skipped(file, 'another authority has issued it');
   if (!isNearExpiry(leaf)) return { file, action: 'kept' };
+  const { identity } = describeCertificate(leaf);
+  const ownFile = identity === undefined ? file : nodeFiles(options.dir, identity.id).certFile;
+  // It may be a backup, and the only record of a fingerprint that is still in use.
+  if (ownFile !== file && existsSync(ownFile)) return skipped(file, `its id belongs to ${basename(ownFile)}`);
   if (isRevoked(leaf, options.dir)) return skipped(file, REVOKED);
   if (pem.includes('PRIVATE KEY-----')) return skipped(file, 'it also has a private key; move that to a separate file');
   const renewed = await ca.reissue(leaf, options.days);
   const chain = certificates.map((certificate) => (certificate === leaf ? renewed : certificate.toString()));
-  replaceFile(realpathSync(file), chain.join(''), CERTIFICATE_MODE);
+  replaceFile(realpathSync(file), chain.join(''), statSync(file).mode & 0o777);
   return { file, action: 'renewed' };
 }
 

@@ -74,7 +74,7 @@ describe('renewing the certificates of a directory', () => {
     writeFileSync(join(dir, 'empty\u202e.crt'), '');
     writeFileSync(join(dir, 'root.crt'), ca.certPem);
     mkdirSync(join(dir, 'folder.crt'));
-    await issue('zone');
+    writeFileSync(join(dir, 'zone.old.crt'), readFileSync(await issue('zone')));
     expect(await renew())
       .to.include('combined.crt (skipped: it also has a private key')
       .and.match(/empty\\u202e.crt \(skipped: .* is not a PEM certificate/)
@@ -82,6 +82,7 @@ describe('renewing the certificates of a directory', () => {
       .and.include('foreign.crt (skipped: another authority')
       .and.include('root.crt (skipped: it is the certificate of an authority')
       .and.include('two.crt (skipped: it has several')
+      .and.include('zone.old.crt (skipped: its id belongs to zone.crt')
       .and.include('renewed  zone.crt');
     expect(files.map(daysLeft)).to.deep.equal([5, 5, 5]);
   });
