@@ -115,7 +115,7 @@ export function chainProblem({ chain, authorities, names }: ParsedCredentials, w
 
 /**
  * Finds the CA whose expiry ends the trust in a certificate; on equal dates, the one nearest to the root. It follows the path
- * that the TLS libraries take: the first matching issuer, from the CA file if possible. They try no other when that expires.
+ * that the TLS libraries take: the first matching issuer, from the CA file if possible. BoringSSL tries no other when that expires.
  */
 export function issuerExpiryOf({ chain, authorities }: ParsedCredentials): IssuerExpiry | undefined {
   const path = [chain[0]];

@@ -24,7 +24,8 @@ export class OutboundHandshake {
   private readonly target: ConnectTarget;
   private readonly handler: HandshakeHandler;
   private readonly sessionOwner: string;
-  private serverChain: readonly Buffer[] = [];
+  /** The certificates that a rejected server has sent. */
+  private readonly rejectedChain: Buffer[] = [];
 
   /**
    * @param to the address of `target`, or the IP address at which an earlier link reached it
@@ -49,16 +50,15 @@ export class OutboundHandshake {
       this.isAnswered = true;
       this.stepStartedMs = context.clock.nowMs();
     });
-    // Node.js verifies the chain in its own listener, and destroys the socket if that fails.
-    socket.prependOnceListener('secure', () =>
-      this.guarded(() => {
-        this.serverChain = socket.isSessionReused() ? storedChain : chainOf(socket);
-      }),
-    );
     socket.once('secureConnect', () => {
       if (this.link.isEnded) return;
       this.stepStartedMs = context.clock.nowMs();
-      this.guarded(() => this.greet(this.serverChain, purpose));
+      try {
+        if (socket.authorized) this.greet(socket.isSessionReused() ? storedChain : chainOf(socket), purpose);
+        else this.rejectServer();
+      } catch (error) {
+        this.link.close(closedLocally('transport', CLOSE_CODES.INTERNAL, `internal error: ${String(error)}`, false));
+      }
     });
   }
 
@@ -69,12 +69,13 @@ export class OutboundHandshake {
     return `no answer: ${late}; check the address, that the node is running, and that TCP is not blocked`;
   }
 
-  private guarded(step: () => void): void {
-    try {
-      step();
-    } catch (error) {
-      this.link.close(closedLocally('transport', CLOSE_CODES.INTERNAL, `internal error: ${String(error)}`, false));
+  private rejectServer(): void {
+    const { socket } = this.link;
+    // Unlike `chainOf`, this does not search the CAs, in which Node.js follows mutual cross-certificates forever.
+    for (let next = socket.getPeerX509Certificate(); next !== undefined; next = next.issuerCertificate) {
+      this.rejectedChain.push(next.raw);
     }
+    socket.destroy();
   }
 
   private greet(chain: readonly Buffer[], purpose: LinkPurpose): void {
@@ -116,7 +117,7 @@ export class OutboundHandshake {
       ? { ...certificateRejected(`this node refused: ${whyUnauthorized(authorizationError)}`, false), by: 'transport' }
       : closed;
     if (reason.reason === 'UNAUTHENTICATED') this.context.tls.forgetSession(this.target);
-    this.handler.onFailed(this.context.tls.explainExpiry(reason, () => this.serverChain));
+    this.handler.onFailed(this.context.tls.explainExpiry(reason, () => this.rejectedChain));
   }
 }
 
@@ -129,7 +130,8 @@ export interface HandshakeHandler {
 
 function connect(context: TcpContext, target: ConnectTarget, to: SocketAddress) {
   const { options, chain } = context.tls.optionsFor(target);
-  const all = { ...options, ...tcpRoute(context.address, to) };
+  // The handshake checks `authorized` itself, because Node.js would destroy the socket before the chain can explain the failure.
+  const all = { ...options, ...tcpRoute(context.address, to), rejectUnauthorized: false };
   try {
     return { socket: tls.connect(all), storedChain: chain };
   } catch (error) {

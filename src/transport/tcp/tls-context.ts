@@ -4,6 +4,7 @@ import tls from 'node:tls';
 import {
   type Clock,
   FlotillaError,
+  type IssuerExpiry,
   type Logger,
   messageOf,
   type PeerIdentity,
@@ -50,6 +51,12 @@ export class TcpTls extends EndpointCredentials {
     return loaded;
   }
 
+  /** Unlike BoringSSL, OpenSSL skips an expired CA if the CA file has another certificate for its key. */
+  override get issuerExpiry(): IssuerExpiry | undefined {
+    const { issuerExpiry: first, lastIssuerExpiry } = this.material;
+    return first !== undefined && first.notAfterMs <= this.wallMs() ? lastIssuerExpiry : first;
+  }
+
   /** The TLS options for a connection to `target`, and the server's chain from the stored session's handshake. */
   optionsFor(target: ConnectTarget): { readonly options: tls.ConnectionOptions; readonly chain: readonly Buffer[] } {
     const [session, ...chain] = unpack(this.sessions.find(keyOf(target)));
@@ -58,7 +65,6 @@ export class TcpTls extends EndpointCredentials {
       secureContext: this.context,
       servername,
       ALPNProtocols: [ALPN],
-      rejectUnauthorized: true,
       session,
     };
     return { options, chain };

@@ -56,6 +56,8 @@ export interface TlsMaterial {
   readonly denied: ReadonlySet<string>;
   readonly identity: PeerIdentity;
   readonly issuerExpiry: IssuerExpiry | undefined;
+  /** The same on the path through the longest-lived CAs. */
+  readonly lastIssuerExpiry: IssuerExpiry | undefined;
   readonly authorities: readonly X509Certificate[];
   /** A digest of the set of CAs. It is equal for nodes that trust the same ones. */
   readonly authoritiesDigest: string;
@@ -107,6 +109,7 @@ export async function loadTlsMaterial(options: TlsOptions, clock: Clock, previou
   if (previous !== undefined && (source.cert !== previous.source.cert || source.key !== previous.source.key)) {
     rejectNewProblems({ usage, trustProblem }, previous);
   }
+  const latestFirst = [...authorities].sort((a, b) => Date.parse(b.validTo) - Date.parse(a.validTo));
   const fingerprints = authorities.map(({ fingerprint256 }) => fingerprint256);
   return {
     ca: authorities.join(''),
@@ -115,6 +118,7 @@ export async function loadTlsMaterial(options: TlsOptions, clock: Clock, previou
     denied,
     identity,
     issuerExpiry,
+    lastIssuerExpiry: issuerExpiryOf({ ...credentials, authorities: latestFirst }),
     authorities,
     authoritiesDigest: createHash('sha256').update(fingerprints.sort().join()).digest('hex'),
     source,

@@ -100,6 +100,24 @@ for (const protocol of ['quic', 'tcp'] as const) {
       expect(await failure()).to.match(/no worker serves work.run; .*"CN=Sub" expired at/);
     });
 
+    // BoringSSL tries only the first issuer.
+    if (protocol === 'tcp')
+      it('leaves a node ready if another root has signed the CA too', async () => {
+        const roots = [await authority('Old'), await authority('New')] as const;
+        const expired = await authority('Sub', roots[0], EXPIRED);
+        const files = [expired, ...roots, expired, await authority('Sub', roots[1], { key: expired.key })] as const;
+        await start(...files);
+        await connect(...files);
+        expect(String(director.notReady())).to.not.include('expired');
+      });
+
+    it('is not searched for endlessly among CAs that have signed each other', async () => {
+      const [a, b] = [await authority('A'), await authority('B')];
+      const crossed = [await authority('A', b, { key: a.key }), await authority('B', a, { key: b.key })];
+      await start(await authority('Sub', a, EXPIRED), a);
+      await rejects(connect(a, ...crossed, a, b), /certificate/);
+    });
+
     it('has no effect once its renewal is appended to the CA file', async () => {
       const old = await authority('Root', undefined, EXPIRED);
       const renewed = await authority('Root', undefined, { key: old.key });

@@ -7373,6 +7373,7 @@ interface TlsMaterial {
     readonly identity: PeerIdentity;
     readonly issuerExpiry: IssuerExpiry | undefined;
     readonly key: string;
+    readonly lastIssuerExpiry: IssuerExpiry | undefined;
     readonly names: CredentialTexts;
     readonly source: CredentialTexts;
     readonly trustProblem: string | undefined;
