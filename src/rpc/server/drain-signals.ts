@@ -1,4 +1,5 @@
 import { AsyncResource } from 'node:async_hooks';
+import { types } from 'node:util';
 import { RpcError } from '../../base/index.js';
 import type { ServerInterceptor } from '../interceptor.js';
 import type { CallContext } from '../service.js';
@@ -47,7 +48,8 @@ export class DrainSignals<Call extends { readonly hasHandler: boolean; readonly 
 export function keepingDrainSignal(interceptor: ServerInterceptor): ServerInterceptor {
   return (next, method) =>
     interceptor((input, context: CallContext & { readonly originalCall?: CallContext }) => {
-      const call = context?.originalCall;
+      // A proxy may forbid new or unknown properties.
+      const call = types.isProxy(context) ? undefined : context?.originalCall;
       if (call !== undefined && call !== context && !Reflect.has(context, 'drainSignal')) {
         const accessors = Object.getOwnPropertyDescriptor(Object.getPrototypeOf(call), 'drainSignal');
         Reflect.defineProperty(context, 'drainSignal', accessors as PropertyDescriptor);

@@ -84,6 +84,7 @@ class LazyMembers implements ProxyHandler<CallContext> {
         return threadClient(client, { clock: systemClock, ended: channel.signal, closeUnreadInput });
       }
       case 'drainSignal':
+        return this.fetchDrainSignal();
       case 'values':
         return this.fetch(name);
       case 'calls':
@@ -96,6 +97,15 @@ class LazyMembers implements ProxyHandler<CallContext> {
     const may = (permission: string) => this.fetch<CallPeer>(name).may(permission);
     const demand = (permission: string) => this.fetch<CallPeer>(name).demand(permission);
     return { may, demand, ...this.facts.peer };
+  }
+
+  /** Nothing can be fetched once the call has ended, but a handler may still copy its context then. */
+  private fetchDrainSignal(): AbortSignal | undefined {
+    try {
+      return this.fetch('drainSignal');
+    } catch {
+      return undefined;
+    }
   }
 
   private fetch<Part>(part: ContextPart): Part {
