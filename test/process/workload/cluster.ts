@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { CLOSE_CODES, silentLogger } from '../../../src/base/index.js';
+import { CLOSE_CODES, type PeerIdentity, silentLogger } from '../../../src/base/index.js';
 import { mergeOptions } from '../../../src/config/index.js';
 import { ClusterClient, type ClusterClientOptions, ensureNodeCertificate, type Options } from '../../../src/index.js';
 import { ClientConnection } from '../../../src/rpc/channel/connection.js';
@@ -14,35 +14,50 @@ import type { Progress } from './call-side.js';
 export class WorkloadCluster {
   /** The latest report of each call's handler, by the call's id. */
   readonly handlers = new Map<string, Progress>();
-  /** Connections that were closed for load, and workers that have crashed. */
+  /** Connections that were closed for load, and workers that have crashed or were ejected. */
   readonly faults: string[] = [];
   /** In the order in which they were started. */
   readonly workers: Started[] = [];
+  /** The director and the workers, by id. */
+  readonly nodes = new Map<string, Started>();
+  /** The handshakes that the clients in this process have completed. */
+  readonly connections = new Map<ClientConnection, Handshake>();
+  /** The directory of the certificates. */
+  readonly certificates: string;
+  private readonly main: string | undefined;
   private readonly clientLog: string[] = [];
   private readonly sandbox: Sandbox;
   private readonly options: Options;
-  private readonly stopObserving = observeLoadCloses((fault) => this.faults.push(fault));
+  private readonly stopObserving = observeConnections(this);
   private directors = '';
   private client: ClusterClient | undefined;
 
-  /** @param options for all nodes */
-  constructor(options: Options) {
+  /**
+   * @param options for all nodes
+   * @param main a script that runs the nodes instead of `flotilla`
+   */
+  constructor(options: Options, main?: string) {
+    this.main = main;
     this.options = options;
     this.sandbox = new Sandbox(mergeOptions(undefined, PATIENT_TIMEOUTS, options));
+    this.certificates = join(this.sandbox.dir, 'certs');
   }
 
   /** Starts the director, one worker and the client. */
   async start(clientOptions: Partial<ClusterClientOptions> = {}): Promise<ClusterClient> {
     const { sandbox } = this;
     await sandbox.run(['certs', 'init', '--directors', '1', '--workers', '2']);
+    sandbox.main = this.main ?? sandbox.main;
     const director = sandbox.start(['director', '--id', 'd1', ...NODE_FLAGS]);
+    this.nodes.set('d1', director);
     this.directors = (await director.sees(/ready .*address=(\S+)\s/))[1]!;
-    const log = (fields: object, message: string) => this.clientLog.push(`${message} ${JSON.stringify(fields)}`);
+    const log = (fields: object, message: string) => {
+      const lines = /\bejected\b/.test(message) ? this.faults : this.clientLog;
+      lines.push(`${message} ${JSON.stringify(fields)}`);
+    };
     this.client = await ClusterClient.connect({
-      ...mergeOptions(undefined, PATIENT_CLIENT_TIMEOUTS, this.options),
-      directors: this.directors,
-      connectTimeoutMs: 60_000,
-      tls: await ensureNodeCertificate({ dir: join(sandbox.dir, 'certs'), role: 'client', id: 'workload' }),
+      ...this.connectOptions(),
+      tls: await ensureNodeCertificate({ dir: this.certificates, role: 'client', id: CLIENT_ID }),
       logger: { ...silentLogger, warn: log, error: log },
       ...clientOptions,
     });
@@ -55,9 +70,10 @@ export class WorkloadCluster {
     const id = `w${this.workers.length + 1}`;
     const flags = ['--id', id, '--join', this.directors, '--service', HANDLERS, '--drain-timeout', '180000'];
     // The handlers import the compiled modules, so the workers run those too.
-    this.sandbox.main = CURRENT.main;
+    this.sandbox.main = this.main ?? CURRENT.main;
     const worker = this.sandbox.start(['worker', ...flags, ...NODE_FLAGS]);
     this.workers.push(worker);
+    this.nodes.set(id, worker);
     createInterface(worker.child.stdout).on('line', (line) => {
       if (!line.startsWith('[')) return;
       for (const [call, progress] of JSON.parse(line)) this.handlers.set(call, progress);
@@ -69,19 +85,26 @@ export class WorkloadCluster {
     await until(() => this.client!.workers().some((record) => record.id === id));
   }
 
+  /** Starts a rotation, as the operator. */
+  async rotateGossipKey(): Promise<void> {
+    const tls = await ensureNodeCertificate({ dir: this.certificates, role: 'client', id: 'operator' });
+    await using operator = await ClusterClient.connect({ ...this.connectOptions(), tls });
+    await operator.admin.rotateGossipKeys({ timeoutMs: 60_000 });
+  }
+
   resumeHandler(id: string): void {
     for (const { child } of this.workers) child.stdin.write(`${id}\n`);
   }
 
-  /** The latest warnings and errors of the client and of each worker. */
+  /** The latest warnings and errors of the client and of each node. */
   logs(): string[] {
     const latest = (node: string, lines: string[]) =>
       lines
         .filter(Boolean)
         .slice(-5)
         .map((line) => `${node}: ${line.slice(0, 400)}`);
-    const ofWorkers = this.workers.flatMap(({ stderr }, index) => latest(`w${index + 1}`, stderr.split('\n')));
-    return [...latest('client', this.clientLog), ...ofWorkers];
+    const ofNodes = [...this.nodes].flatMap(([id, { stderr }]) => latest(id, stderr.split('\n')));
+    return [...latest('client', this.clientLog), ...ofNodes];
   }
 
   async close(): Promise<void> {
@@ -91,24 +114,39 @@ export class WorkloadCluster {
     await Promise.all(this.workers.map((worker) => worker.signal('SIGKILL')));
     await this.sandbox.clean();
   }
+
+  private connectOptions(): Omit<ClusterClientOptions, 'tls'> {
+    const options = mergeOptions(undefined, PATIENT_CLIENT_TIMEOUTS, this.options);
+    return { ...options, directors: this.directors, connectTimeoutMs: 60_000 };
+  }
+}
+
+export const CLIENT_ID = 'workload';
+
+interface Handshake {
+  readonly peer: PeerIdentity;
+  readonly resumed: boolean;
 }
 
 /**
- * Reports each connection of this process's clients that either side closes for load, until the returned function is called.
- * The errors of calls are not enough, because a retry or a cancellation can hide the close.
+ * Records the connections of this process's clients, until the returned function is called. One that either side closes for load
+ * is a fault. The errors of calls are not enough, because a retry or a cancellation can hide the close.
  */
-function observeLoadCloses(report: (fault: string) => void): () => void {
+function observeConnections({ connections, faults }: WorkloadCluster): () => void {
   const { prototype } = ClientConnection;
-  const { onClosed } = prototype;
+  const { onOpen, onClosed } = prototype;
+  prototype.onOpen = function (connection) {
+    const { state, peer, resumed } = connection;
+    if (state === 'open' && peer !== undefined) connections.set(this, { peer, resumed });
+    onOpen.call(this, connection);
+  };
   prototype.onClosed = function (connection, reason) {
     if (reason.code === CLOSE_CODES.EXCESSIVE_LOAD) {
-      report(`the connection to ${this.name} was closed for load (${reason.by}): ${reason.message}`);
+      faults.push(`the connection to ${this.name} was closed for load (${reason.by}): ${reason.message}`);
     }
     onClosed.call(this, connection, reason);
   };
-  return () => {
-    prototype.onClosed = onClosed;
-  };
+  return () => void Object.assign(prototype, { onOpen, onClosed });
 }
 
 const HANDLERS = fileURLToPath(new URL('handlers.js', import.meta.url));

@@ -6,7 +6,11 @@ import { createInterface } from 'node:readline';
 import { type CallContext, implement } from '../../../src/index.js';
 import { CallSide, type Progress } from './call-side.js';
 import type { CallPlan } from './plan.js';
-import { Transfers } from './service.js';
+import { Identity, Transfers } from './service.js';
+
+export { work } from '../soak/handlers.js';
+
+export const identity = implement(Identity, { callerExpiry: (_input, { peer }) => peer.notAfterMs });
 
 export const transfers = implement(Transfers, {
   unary: (request, context) => replyOnce([request], context),

@@ -71,6 +71,18 @@ export function fastStreamsRound(random: Prng, direction: Direction, count: numb
   return { calls: named(`fast-${direction}`, calls) };
 }
 
+/** Few enough bytes that the round lasts about `durationMs` on a busy machine too. So do its slow and paused streams. */
+export function lastingRound(random: Prng, durationMs: number): Round {
+  const lasting = DIRECTIONS.flatMap((direction): Call[] => [
+    streamCall(direction, { messages: 10, messageBytes: 32 * KiB, readDelayMs: durationMs / 10 }),
+    streamCall(direction, { ...chunks(random, MiB), pauseAfter: 1 }),
+    { ...streamCall(direction, { ...chunks(random, MiB), pauseAfter: 1 }), cancel: 'while paused' },
+    unaryCall(direction, between(random, 300 * KiB, MiB)),
+  ]);
+  const ordinary = times(40, (index) => anyCall(random, index, 128 * KiB));
+  return { calls: named('lasting', random.shuffle([...lasting, ...ordinary])) };
+}
+
 /** A subscription to small messages, which lasts until it is cancelled. */
 export function liveFeed(id: string): CallPlan {
   return { id, ...streamCall('reply', { messages: 1e9, messageBytes: 100, produceDelayMs: 20 }) };

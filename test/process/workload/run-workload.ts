@@ -11,7 +11,7 @@ import { liveFeed } from './rounds.js';
 /**
  * Plays the rounds of a scenario on a new cluster. With `VERBOSE=1`, it prints each step.
  *
- * @throws Error with a report, if a call fails, stalls or carries wrong data, or a connection is closed for load
+ * @throws Error with a report, if a call fails, stalls or carries wrong data, a worker is ejected, or a connection is closed for load
  */
 export async function runWorkload(scenario: Scenario): Promise<void> {
   const cluster = new WorkloadCluster(scenario.options ?? {});
@@ -36,16 +36,17 @@ export interface Scenario {
 /** Fixes the calls, but not their timing. */
 export const SEED = process.env.SEED ?? 'workload';
 
-class Workload {
+/** Plays rounds on a running cluster. */
+export class Workload {
   private readonly cluster: WorkloadCluster;
   private readonly client: ClusterClient;
-  private readonly scenario: Scenario;
+  private readonly scenario: Pick<Scenario, 'callOptions'>;
   private readonly startMs = performance.now();
   private rounds = 0;
   /** The calls that the current round has started. */
   private calls: PlannedCall[] = [];
 
-  constructor(cluster: WorkloadCluster, client: ClusterClient, scenario: Scenario) {
+  constructor(cluster: WorkloadCluster, client: ClusterClient, scenario: Pick<Scenario, 'callOptions'>) {
     this.cluster = cluster;
     this.client = client;
     this.scenario = scenario;

@@ -7,3 +7,6 @@ export const Transfers = defineService('transfers', {
   clientStream: clientStream<Uint8Array, Uint8Array>(),
   bidiStream: bidiStream<Uint8Array, Uint8Array>(),
 });
+
+/** `callerExpiry` returns the Unix time at which the certificate of the caller's connection expires. */
+export const Identity = defineService('identity', { callerExpiry: unary<void, number>() });

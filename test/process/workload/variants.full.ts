@@ -1,5 +1,6 @@
 import type { Options } from '../../../src/index.js';
 import { sample } from '../../support/sample.js';
+import { runWithShortLifetimes } from './lifetimes/run-with-short-lifetimes.js';
 import { DIRECTIONS } from './plan.js';
 import { drainRound, fastStreamsRound, largeUnaryRound, mixedRound, pausedRound } from './rounds.js';
 import { runWorkload, SEED } from './run-workload.js';
@@ -18,6 +19,20 @@ const NETWORKS: Readonly<Record<string, NonNullable<Options['network']>>> = {
 };
 
 for (const [transport, transportOptions] of Object.entries(TRANSPORTS)) {
+  describe(`a workload over ${transport} with lifetimes of seconds (SEED=${SEED})`, () => {
+    it('loses no call while connections age, keys rotate and renewed certificates expire', async () => {
+      await runWithShortLifetimes({ options: transportOptions });
+    });
+
+    // A maximum age, or a renewal at the other end, would replace the connections even if this renewal did not.
+    for (const renews of sample([['client'], ['director', 'worker']] as const)) {
+      it(`loses no call if only renewed ${renews.join(' and ')} certificates replace connections`, async () => {
+        const options = { transport: { ...transportOptions.transport, connectionAgeMsMax: 0 } };
+        await runWithShortLifetimes({ options, renews });
+      });
+    }
+  });
+
   const stressed = sample(Object.keys(NETWORKS));
 
   for (const [variant, network] of Object.entries(NETWORKS)) {
