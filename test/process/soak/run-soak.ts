@@ -3,13 +3,13 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { stringify } from 'smol-toml';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
-import { mergeOptions } from '../../../src/config/index.js';
+import { mergeOptions, parseOptions } from '../../../src/config/index.js';
 import { ensureNodeCertificate, type Options } from '../../../src/index.js';
 import { CURRENT } from '../../compat/releases.js';
 import { Sandbox, type Started } from '../cli/flotilla.js';
 import type { MeasuringPlan, Sample } from './measuring.js';
 import { type LoadCounts, runLoad } from './run-load.js';
-import { judge, SEGMENT_BYTES, type Verdict } from './verdict.js';
+import { type Conditions, judge, SEGMENT_BYTES, type Verdict } from './verdict.js';
 
 export interface SoakOptions {
   readonly minutes: number;
@@ -79,7 +79,8 @@ export async function runSoak(soak: SoakOptions): Promise<SoakReport> {
     const durationMs = minutes * 60_000;
     const plan = { certificates, directors: addresses, workers: WORKERS, durationMs, isLight, options };
     const { startMs, log: clientLog, ...counts } = await runLoad(plan, measured('clients'), onProgress);
-    const verdicts = [...files].map(([name, file]) => judge(name, readSamples(file, startMs, durationMs), isLight));
+    const conditions = { isLight, replacement: firstReplacement(startMs, options) };
+    const verdicts = [...files].map(([name, file]) => judge(name, readSamples(file, startMs, durationMs), conditions));
     const faults = verdicts.flatMap((verdict) => verdict.faults);
     for (const [id, { child }] of nodes) {
       const exit = child.exitCode ?? child.signalCode;
@@ -91,6 +92,12 @@ export async function runSoak(soak: SoakOptions): Promise<SoakReport> {
   } finally {
     await sandbox.clean();
   }
+}
+
+/** A client replaces a connection at 90 to 100 % of its maximum age. */
+function firstReplacement(startMs: number, options: Options): NonNullable<Conditions['replacement']> {
+  const ageMs = parseOptions(options).transport.connectionAgeMsMax;
+  return { fromMs: startMs + 0.9 * ageMs, toMs: startMs + ageMs };
 }
 
 /** The samples during the load, so that a slow start does not shorten the warm-up. */

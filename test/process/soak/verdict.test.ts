@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import type { Sample } from './measuring.js';
-import { judge, MEASURES } from './verdict.js';
+import { type Conditions, judge, MEASURES } from './verdict.js';
 
 describe('the verdict of a soak test', () => {
   const STEADY = {
@@ -13,14 +13,18 @@ describe('the verdict of a soak test', () => {
     diskBytes: 2e6,
   };
 
-  function faultsOf(changeAt: (second: number) => Partial<Sample>, seconds = 240): readonly string[] {
+  function faultsOf(
+    changeAt: (second: number) => Partial<Sample>,
+    seconds = 240,
+    conditions?: Conditions,
+  ): readonly string[] {
     const samples = Array.from({ length: seconds }, (_, second) => ({
       ...STEADY,
       atMs: second * 1_000,
       snapshotIndex: Math.floor(second / 10),
       ...changeAt(second),
     }));
-    return judge('d1', samples).faults;
+    return judge('d1', samples, conditions).faults;
   }
 
   it('ignores growth during the warm-up', () => {
@@ -33,6 +37,15 @@ describe('the verdict of a soak test', () => {
       expect(faults).to.have.length(1);
       expect(faults[0]).to.include(`d1: ${measure} grows`);
     }
+  });
+
+  it('accepts a step when the first connections are replaced, but no growth before or after it', () => {
+    const conditions = { replacement: { fromMs: 3_240_000, toMs: 3_600_000 } };
+    const faults = (extraAt: (second: number) => number) =>
+      faultsOf((second) => ({ timers: 30 + extraAt(second) }), 4_500, conditions);
+    expect(faults((second) => (second > 3_400 ? 20 : 0))).to.deep.equal([]);
+    expect(faults((second) => Math.min(second, 3_240) / 100)).to.have.length(1);
+    expect(faults((second) => Math.max(0, second - 3_600) / 30)).to.have.length(1);
   });
 
   it('fails with too few snapshots after the warm-up', () => {

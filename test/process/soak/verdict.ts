@@ -28,18 +28,29 @@ export interface Verdict {
   readonly faults: readonly string[];
 }
 
+export interface Conditions {
+  /** Under a light load, processes warm up slowly, so they get the tolerances of a short run. */
+  readonly isLight?: boolean;
+  /**
+   * When the first connections are replaced. The long calls keep them open alongside their successors, so resources rise by one
+   * step. If that is after the warm-up, the times before and after it are judged as two runs.
+   */
+  readonly replacement?: { readonly fromMs: number; readonly toMs: number };
+}
+
 /** The size of the directors' log segments. */
 export const SEGMENT_BYTES = 64 * 1_024;
 
 /**
  * Judges the samples of one process. The first third is the warm-up. After it, nothing may grow, and a director must
  * take several snapshots, or else the run says nothing about what they leave behind.
- *
- * @param isLight whether the load was light. Processes then warm up slowly, so they get the tolerances of a short run.
  */
-export function judge(process: string, samples: readonly Sample[], isLight = false): Verdict {
+export function judge(process: string, samples: readonly Sample[], conditions: Conditions = {}): Verdict {
   if (samples.length < PARTS) return { series: [], faults: [`${process}: only ${samples.length} samples`] };
-  const series = MEASURES.flatMap((measure) => seriesOf(process, measure, samples, isLight));
+  const series = MEASURES.flatMap((measure) => {
+    const points = samples.flatMap(({ atMs, [measure]: value }) => (value === undefined ? [] : [{ atMs, value }]));
+    return points.length === 0 ? [] : { process, measure, points, ...judgeMeasure(measure, points, conditions) };
+  });
   const faults = series
     .filter((one) => !one.isFlat)
     .map(
@@ -54,14 +65,24 @@ export function judge(process: string, samples: readonly Sample[], isLight = fal
   return { series, faults: faults.map((fault) => `${process}: ${fault}`) };
 }
 
-function seriesOf(process: string, measure: Measure, samples: readonly Sample[], isLight: boolean): Series[] {
-  const points = samples.flatMap(({ atMs, [measure]: value }) => (value === undefined ? [] : [{ atMs, value }]));
-  if (points.length === 0) return [];
+type Judgement = Pick<Series, 'trend' | 'isFlat'>;
+
+export function judgeMeasure(measure: Measure, points: readonly Point[], conditions: Conditions): Judgement {
+  const { isLight = false, replacement } = conditions;
+  const whole = judgeRun(measure, points, isLight);
+  if (replacement === undefined || replacement.toMs < afterWarmUp(points)[0]!.atMs) return whole;
+  const before = points.filter(({ atMs }) => atMs < replacement.fromMs);
+  const after = points.filter(({ atMs }) => atMs > replacement.toMs);
+  const runs = [before, after].filter((run) => run.length >= PARTS).map((run) => judgeRun(measure, run, isLight));
+  return runs.find((run) => !run.isFlat) ?? runs[0] ?? whole;
+}
+
+function judgeRun(measure: Measure, points: readonly Point[], isLight: boolean): Judgement {
   const parts = medians(points, PARTS);
   const trend = trendOf(afterWarmUp(measure === 'memoryBytes' ? peaks(parts) : parts));
   const runMs = (points.at(-1)?.atMs ?? 0) - (points[0]?.atMs ?? 0);
   const tolerated = isLight || runMs < SHORT_RUN_MS ? TOLERATED_IN_SHORT_RUN : TOLERATED_RISE;
-  return [{ process, measure, points, trend, isFlat: isFlat(trend, tolerated[measure]) }];
+  return { trend, isFlat: isFlat(trend, tolerated[measure]) };
 }
 
 function afterWarmUp<T>(values: readonly T[]): T[] {
