@@ -1,6 +1,6 @@
 /**
- * `npm run soak -- [--minutes 75] [--light] [--options JSON] [--report soak.html] [--json]`: a cluster of real processes
- * under a steady load. Exits with 1 when the verdict fails. Runs of less than 4 minutes, or 10 with `--light`, may fail
+ * `npm run soak -- [--minutes 75] [--light] [--defaults] [--options JSON] [--report soak.html] [--json]`: a cluster of real
+ * processes under a steady load. Exits with 1 when the verdict fails. Runs of less than 4 minutes, or 10 with `--light`, may fail
  * because the processes are still warming up.
  */
 import { parseArgs } from 'node:util';
@@ -13,6 +13,7 @@ const { values } = parseArgs({
   options: {
     minutes: { type: 'string', default: '75' },
     light: { type: 'boolean', default: false },
+    defaults: { type: 'boolean', default: false },
     options: { type: 'string', default: '{}' },
     report: { type: 'string', default: 'soak.html' },
     json: { type: 'boolean', default: false },
@@ -25,7 +26,13 @@ if (!(minutes > 0)) {
 }
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, () => process.exit(1));
 const say = (line: string): void => void process.stderr.write(`soak: ${line}\n`);
-const report = await runSoak({ minutes, isLight: values.light, options: JSON.parse(values.options), onProgress: say });
+const report = await runSoak({
+  minutes,
+  isLight: values.light,
+  hasDefaultDirectors: values.defaults,
+  options: JSON.parse(values.options),
+  onProgress: say,
+});
 writeReport(values.report, report);
 const { series, done, faults } = report;
 const amount = ({ measure }: Series, value: number): string =>

@@ -15,6 +15,8 @@ export interface SoakOptions {
   readonly minutes: number;
   /** Whether the load is low enough to share the machine with other work. Default false. */
   readonly isLight?: boolean;
+  /** Whether directors have default options too. Their logs then grow for hours, so their resources are not judged. Default false. */
+  readonly hasDefaultDirectors?: boolean;
   /** For all nodes and clients. Without them, workers and clients have default options. */
   readonly options?: Options;
   /** A third worker, and the source of a module with which it serves `text.count`. */
@@ -34,7 +36,7 @@ export interface SoakReport extends LoadCounts, Verdict {
  * process. The run fails if `judge` finds a fault, a node exits, an operation fails or a worker is ejected.
  */
 export async function runSoak(soak: SoakOptions): Promise<SoakReport> {
-  const { minutes, isLight = false, options = {}, extraWorker, onProgress } = soak;
+  const { minutes, isLight = false, hasDefaultDirectors = false, options = {}, extraWorker, onProgress } = soak;
   const sandbox = new Sandbox(options);
   // The handlers import the compiled modules, so the nodes run those too.
   sandbox.main = CURRENT.main;
@@ -48,7 +50,8 @@ export async function runSoak(soak: SoakOptions): Promise<SoakReport> {
   try {
     await sandbox.run(['certs', 'init', '--directors', '3', '--workers', '2']);
     const common = ['--log-level', 'warn'];
-    const config = sandbox.file('director.toml', stringify(mergeOptions(undefined, directorOptions(soak), options)));
+    const tuning = hasDefaultDirectors ? {} : directorOptions(soak);
+    const config = sandbox.file('director.toml', stringify(mergeOptions(undefined, tuning, options)));
     const addresses = (await freePorts('127.0.0.1', 3)).map((port) => `127.0.0.1:${port}`);
     const peers = addresses.map((address, index) => `d${index + 1}=${address}`).join();
     const certificates = join(sandbox.dir, 'certs');
@@ -60,7 +63,8 @@ export async function runSoak(soak: SoakOptions): Promise<SoakReport> {
     for (const [index, listen] of addresses.entries()) {
       const id = `d${index + 1}`;
       const args = ['director', '--id', id, '--listen', listen, '--data', id, '--peers', peers, ...common];
-      nodes.set(id, sandbox.start([...args, '--config', config], measured(id, join(sandbox.dir, id))));
+      const environment = hasDefaultDirectors ? {} : measured(id, join(sandbox.dir, id));
+      nodes.set(id, sandbox.start([...args, '--config', config], environment));
     }
     const worker = ['worker', '--listen', '127.0.0.1:0', '--join', addresses.join(), ...common];
     for (const id of WORKERS) {
