@@ -25,7 +25,7 @@ export class OutboundHandshake {
   private readonly handler: HandshakeHandler;
   private readonly sessionOwner: string;
   /** The certificates that a rejected server has sent. */
-  private readonly rejectedChain: Buffer[] = [];
+  private rejectedChain: readonly Buffer[] = [];
 
   /**
    * @param to the address of `target`, or the IP address at which an earlier link reached it
@@ -71,10 +71,9 @@ export class OutboundHandshake {
 
   private rejectServer(): void {
     const { socket } = this.link;
-    // Unlike `chainOf`, this does not search the CAs, in which Node.js follows mutual cross-certificates forever.
-    for (let next = socket.getPeerX509Certificate(); next !== undefined; next = next.issuerCertificate) {
-      this.rejectedChain.push(next.raw);
-    }
+    // Node.js completes a chain from the CA file, and follows two CAs that have signed each other forever.
+    const mayLoop = this.context.tls.trust.authorities.filter((ca) => !ca.checkIssued(ca)).length > 1;
+    this.rejectedChain = chainOf(socket, !mayLoop);
     socket.destroy();
   }
 
@@ -143,10 +142,11 @@ function connect(context: TcpContext, target: ConnectTarget, to: SocketAddress) 
 }
 
 /** The server's certificate and its issuers, in DER. */
-function chainOf(socket: tls.TLSSocket): Buffer[] {
+function chainOf(socket: tls.TLSSocket, withIssuers = true): Buffer[] {
   const chain = new Set<tls.DetailedPeerCertificate>();
+  const leaf = socket.getPeerCertificate(withIssuers) as tls.DetailedPeerCertificate;
   // A root CA is its own issuer.
-  for (let next = socket.getPeerCertificate(true); next?.raw && !chain.has(next); next = next.issuerCertificate) {
+  for (let next = leaf; next?.raw && !chain.has(next); next = next.issuerCertificate) {
     chain.add(next);
   }
   return [...chain].map(({ raw }) => raw);
