@@ -1,5 +1,5 @@
 import type { X509Certificate } from 'node:crypto';
-import { existsSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, realpathSync } from 'node:fs';
 import { basename } from 'node:path';
 import { escapeText, FlotillaError, messageOf, type NodeRole } from '../base/index.js';
 import { DENY_LIST_HEADER, denyFileOf } from './deny-file.js';
@@ -142,7 +142,7 @@ async function renewOther(ca: DevelopmentCa, file: string, options: InitCertific
   if (pem.includes('PRIVATE KEY-----')) return skipped(file, 'it also has a private key; move that to a separate file');
   const renewed = await ca.reissue(leaf, options.days);
   const chain = certificates.map((certificate) => (certificate === leaf ? renewed : certificate.toString()));
-  replaceFile(realpathSync(file), chain.join(''), statSync(file).mode & 0o777);
+  replaceFile(realpathSync(file), chain.join(''), CERTIFICATE_MODE);
   return { file, action: 'renewed' };
 }
 
