@@ -269,7 +269,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     // A handler may pass its headers on to other calls.
     Reflect.deleteProperty(call.headers, RESUME_HEADER);
     call.isResumable = call.served.definition.resume !== undefined;
-    if (!this.isResumable || value !== call.served.calledName) return;
+    if (!call.isResumable || value !== call.served.calledName) return;
     this.positions = {};
     call.setHeader(RESUME_HEADER, value);
   }
