@@ -44,7 +44,7 @@ for (const protocol of ['quic', 'tcp'] as const) {
       await (await ClusterClient.connect({ directors: formatAddress(director.address), ...options })).close();
     }
 
-    afterEach(() => director.close());
+    afterEach(() => director?.close());
 
     it('is announced in the log, the metrics and the status', async () => {
       const seconds = Math.floor(Date.now() / 1_000) + 3.5 * 86_400;
@@ -100,16 +100,18 @@ for (const protocol of ['quic', 'tcp'] as const) {
       expect(await failure()).to.match(/no worker serves work.run; .*"CN=Sub" expired at/);
     });
 
-    // BoringSSL tries only the first issuer.
-    if (protocol === 'tcp')
-      it('leaves a node ready if another root has signed the CA too', async () => {
-        const roots = [await authority('Old'), await authority('New')] as const;
-        const expired = await authority('Sub', roots[0], EXPIRED);
-        const files = [expired, ...roots, expired, await authority('Sub', roots[1], { key: expired.key })] as const;
+    it('stops only QUIC if another root has signed the CA too', async () => {
+      const roots = [await authority('Old'), await authority('New')] as const;
+      const expired = await authority('Sub', roots[0], EXPIRED);
+      const files = [expired, ...roots, expired, await authority('Sub', roots[1], { key: expired.key })] as const;
+      // BoringSSL tries only the first issuer.
+      if (protocol === 'quic') await rejects(start(...files), /certificate_expired/);
+      else {
         await start(...files);
         await connect(...files);
         expect(String(director.notReady())).to.not.include('expired');
-      });
+      }
+    });
 
     it('is not searched for endlessly among CAs that have signed each other', async () => {
       const [a, b] = [await authority('A'), await authority('B')];

@@ -168,8 +168,10 @@ describe('the watches of one client', () => {
     const { metadata } = start();
     const old = metadata.watch('k');
     await ready([old]);
-    await cluster.clock.advance(3_600_000);
     const { server } = cluster.leader;
+    // A director before 0.7.0 does not move the watches of a retired connection.
+    for (const caller of server.callers) caller.retire = () => {};
+    await cluster.clock.advance(3_600_000);
     expect(server.connectionCount).to.equal(2);
     const first = metadata.watch('k');
     await ready([first]);
