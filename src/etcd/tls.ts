@@ -5,8 +5,8 @@ import { etcdUserId } from '../access/index.js';
 import { type Clock, FlotillaError, type Logger, type PeerIdentity, type SocketAddress } from '../base/index.js';
 import { chainProblem, PEM_FORMAT, parseCredentials } from '../certs/index.js';
 import { certificateDateMs, readText } from '../system/index.js';
-import { type AuthorityKind, chainOf, type PortConnection, type PortCredentials, TlsPort } from '../tls-port/index.js';
-import { loadTlsMaterial, readPeerCertificate, type TlsOptions } from '../transport/index.js';
+import { type AuthorityKind, type PortConnection, type PortCredentials, TlsPort } from '../tls-port/index.js';
+import { chainOf, loadTlsMaterial, readPeerCertificate, type TlsOptions } from '../transport/index.js';
 import { ANONYMOUS } from './auth/callers.js';
 import { type RejectionLog, remoteOf } from './rejections.js';
 

@@ -1,8 +1,8 @@
 import type { X509Certificate } from 'node:crypto';
-import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
+import type { TLSSocket } from 'node:tls';
 import type { Clock } from '../base/index.js';
 import { certificateDateMs } from '../system/index.js';
-import { PeerChain } from '../transport/index.js';
+import { chainOf, PeerChain } from '../transport/index.js';
 
 /** Ends a connection in steps when its client certificate loses its trust, so that a client with a new one can reconnect. */
 export class ClientTrust {
@@ -61,14 +61,6 @@ export interface PortConnection {
   distrust(cause: string): void;
   /** The untrusted client has had the time to send the requests that it had begun. */
   endGrace(): void;
-}
-
-/** The certificate of a peer, followed by its issuers. */
-export function chainOf(peer: DetailedPeerCertificate): DetailedPeerCertificate[] {
-  // The root is its own issuer.
-  const chain = new Set<DetailedPeerCertificate>();
-  for (let next = peer; next !== undefined && !chain.has(next); next = next.issuerCertificate) chain.add(next);
-  return [...chain];
 }
 
 /** An idle HTTP/1.1 connection lasts 5 s, and an ordinary request at most 10 s. */

@@ -1,2 +1,2 @@
-export { chainOf, type PortConnection } from './client-trust.js';
+export type { PortConnection } from './client-trust.js';
 export { type AuthorityKind, type PortCredentials, TlsPort } from './tls-port.js';

@@ -26,7 +26,7 @@ export type { SchedulerOptions } from './scheduling/class-scheduler.js';
 export { TrafficClassScheduler } from './scheduling/class-scheduler.js';
 export { TransferGate } from './scheduling/transfer-gate.js';
 export type { SessionStore } from './session-store.js';
-export { PeerChain } from './tls/certificate-chain.js';
+export { chainOf, PeerChain } from './tls/certificate-chain.js';
 export { FileChanges } from './tls/file-changes.js';
 export { createFileSessionStore } from './tls/file-session-store.js';
 export { loadTlsMaterial, type TlsFiles, type TlsOptions, type TlsPem } from './tls/key-material.js';

@@ -11,6 +11,8 @@ export interface Authority {
 }
 
 interface AuthorityTemplate {
+  /** Default true. */
+  readonly hasCaFlag?: boolean;
   readonly pathLength?: number;
   readonly notAfter?: Date;
   /** ECDSA P-256 or RSA. */
@@ -22,10 +24,10 @@ interface AuthorityTemplate {
 export async function authority(
   name: string,
   by?: Authority,
-  { pathLength, notAfter, key = newKey(), usages }: AuthorityTemplate = {},
+  { hasCaFlag = true, pathLength, notAfter, key = newKey(), usages }: AuthorityTemplate = {},
 ): Promise<Authority> {
   const extensions = [
-    new x509.BasicConstraintsExtension(true, pathLength, true),
+    new x509.BasicConstraintsExtension(hasCaFlag, pathLength, true),
     await x509.SubjectKeyIdentifierExtension.create(publicKeyOf(key)),
     await x509.AuthorityKeyIdentifierExtension.create(publicKeyOf(by?.key ?? key)),
     ...(usages === undefined

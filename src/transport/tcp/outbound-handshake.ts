@@ -5,6 +5,7 @@ import { certificateDateMs } from '../../system/index.js';
 import { type CloseReason, certificateRejected, closedLocally } from '../close-reasons.js';
 import type { ConnectTarget } from '../endpoint.js';
 import { tcpRoute } from '../tcp-route.js';
+import { chainOf } from '../tls/certificate-chain.js';
 import { reasonToDisconnect } from '../tls/peer-certificate.js';
 import type { TcpContext } from './context.js';
 import { ignoreError, TcpLink } from './link.js';
@@ -54,7 +55,7 @@ export class OutboundHandshake {
       if (this.link.isEnded) return;
       this.stepStartedMs = context.clock.nowMs();
       try {
-        if (socket.authorized) this.greet(socket.isSessionReused() ? storedChain : chainOf(socket), purpose);
+        if (socket.authorized) this.greet(socket.isSessionReused() ? storedChain : serverChainOf(socket), purpose);
         else this.rejectServer();
       } catch (error) {
         this.link.close(closedLocally('transport', CLOSE_CODES.INTERNAL, `internal error: ${String(error)}`, false));
@@ -73,7 +74,7 @@ export class OutboundHandshake {
     const { socket } = this.link;
     // Node.js completes a chain from the CA file, and follows two CAs that have signed each other forever.
     const mayLoop = this.context.tls.trust.authorities.filter((ca) => !ca.checkIssued(ca)).length > 1;
-    this.rejectedChain = chainOf(socket, !mayLoop);
+    this.rejectedChain = serverChainOf(socket, !mayLoop);
     socket.destroy();
   }
 
@@ -142,12 +143,7 @@ function connect(context: TcpContext, target: ConnectTarget, to: SocketAddress) 
 }
 
 /** The server's certificate and its issuers, in DER. */
-function chainOf(socket: tls.TLSSocket, withIssuers = true): Buffer[] {
-  const chain = new Set<tls.DetailedPeerCertificate>();
+function serverChainOf(socket: tls.TLSSocket, withIssuers = true): Buffer[] {
   const leaf = socket.getPeerCertificate(withIssuers) as tls.DetailedPeerCertificate;
-  // A root CA is its own issuer.
-  for (let next = leaf; next?.raw && !chain.has(next); next = next.issuerCertificate) {
-    chain.add(next);
-  }
-  return [...chain].map(({ raw }) => raw);
+  return chainOf(leaf).map(({ raw }) => raw);
 }

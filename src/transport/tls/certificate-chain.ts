@@ -1,4 +1,5 @@
 import { X509Certificate } from 'node:crypto';
+import type { DetailedPeerCertificate } from 'node:tls';
 
 /**
  * The certificates that a peer has presented, which can be validated again for as long as its connection lasts. TLS libraries
@@ -36,10 +37,17 @@ export class PeerChain {
     if (leaf === undefined) return rejected('there is no certificate');
     // In Node.js, `keyUsage` lists the extended key usages. A certificate without any is valid for all purposes.
     if (leaf.keyUsage?.includes(PURPOSES[this.purpose]) === false) return rejected(`it is not for a ${this.purpose}`);
-    const roots = authorities.filter(({ subject, issuer }) => subject === issuer);
     const candidates = [...authorities, ...intermediates.filter((certificate) => certificate !== undefined)];
-    return followIssuers(leaf, candidates, roots, wallMs);
+    return followIssuers(leaf, candidates, authorities, wallMs);
   }
+}
+
+/** The certificate that `node:tls` reports for a peer, followed by its issuers. */
+export function chainOf(peer: DetailedPeerCertificate): DetailedPeerCertificate[] {
+  const chain = new Set<DetailedPeerCertificate>();
+  // A root CA is its own issuer.
+  for (let next = peer; next?.raw && !chain.has(next); next = next.issuerCertificate) chain.add(next);
+  return [...chain];
 }
 
 /** The side of the handshake on which a node presents its certificate. */
@@ -55,15 +63,19 @@ interface Verdict {
 function followIssuers(
   certificate: X509Certificate,
   candidates: readonly X509Certificate[],
-  roots: readonly X509Certificate[],
+  authorities: readonly X509Certificate[],
   wallMs: number,
 ): Verdict {
-  if (roots.includes(certificate)) return { problem: undefined, untilMs: Number.POSITIVE_INFINITY };
+  const isAuthority = authorities.includes(certificate);
+  if (isAuthority && certificate.subject === certificate.issuer)
+    return { problem: undefined, untilMs: Number.POSITIVE_INFINITY };
   let failure = UNKNOWN_ISSUER;
   for (const issuer of candidates) {
+    // The root above an intermediate of the CA file needs no CA flag, which a version 1 certificate cannot have.
+    if (!issuer.ca && !isAuthority) continue;
     if (!hasIssued(issuer, certificate) || wallMs < Date.parse(issuer.validFrom)) continue;
     const others = candidates.filter((other) => other !== issuer);
-    const rest = followIssuers(issuer, others, roots, wallMs);
+    const rest = followIssuers(issuer, others, authorities, wallMs);
     const notAfterMs = Date.parse(issuer.validTo);
     if (rest === UNKNOWN_ISSUER) continue;
     if (wallMs > notAfterMs) failure = expired(issuer);
@@ -74,7 +86,7 @@ function followIssuers(
 }
 
 function hasIssued(issuer: X509Certificate, certificate: X509Certificate): boolean {
-  return issuer.ca && certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
+  return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
 }
 
 function expired({ subject = '', validTo }: X509Certificate): Verdict {

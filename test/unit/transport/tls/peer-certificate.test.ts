@@ -2,6 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { expect } from 'chai';
 import { DevelopmentCa } from '../../../../src/certs/index.js';
 import { PeerCertificates } from '../../../../src/transport/tls/peer-certificate.js';
+import * as pki from '../../../support/pki.js';
 
 const NOBODY: ReadonlySet<string> = new Set();
 
@@ -77,6 +78,17 @@ describe('PeerCertificates', () => {
     expect(check(der, {}, new Set([fingerprint]), now, certificates).accepted).to.equal(false);
     expect(check(der, {}, NOBODY, now + 61_000, certificates).accepted).to.equal(false);
     expect(check(der, { role: 'director' }, NOBODY, now, certificates).accepted).to.equal(false);
+  });
+
+  it('accepts a root without the CA flag only above an intermediate of the CA file', async () => {
+    const root = await pki.authority('Root', undefined, { hasCaFlag: false });
+    const intermediate = await pki.authority('Sub', root);
+    const trust = { authorities: [intermediate, root].map(({ pem }) => new X509Certificate(pem)), denied: NOBODY };
+    const accepts = async (by: pki.Authority) => {
+      const { cert } = await pki.issue({ role: 'client', id: 'c1', by });
+      return new PeerCertificates().check([new X509Certificate(cert).raw], 'client', {}, trust, now).accepted;
+    };
+    expect([await accepts(intermediate), await accepts(root)]).to.deep.equal([true, false]);
   });
 
   it('follows the chain again when the authorities have changed', async () => {
