@@ -36,6 +36,8 @@ export abstract class EndpointCredentials {
   private ticketKey: Uint8Array;
   /** The value of {@link chain} when the ticket key last changed. */
   private chainAtRotation: string;
+  /** The latest chain that has changed only in its intermediates. A session has the old ones, but the same fingerprint. */
+  private renewedIntermediates = '';
   private lastFailure: string | undefined;
 
   protected constructor(
@@ -74,7 +76,11 @@ export abstract class EndpointCredentials {
   /** A digest of what a client's session depends on: this node's certificate and its trusted CAs. */
   get sessionOwner(): string {
     const { identity, authoritiesDigest } = this.material;
-    return createHash('sha256').update(identity.fingerprint).update(authoritiesDigest).digest('hex');
+    return createHash('sha256')
+      .update(identity.fingerprint)
+      .update(authoritiesDigest)
+      .update(this.renewedIntermediates)
+      .digest('hex');
   }
 
   /** What peer certificates are verified against. Each change creates a new object. */
@@ -157,7 +163,8 @@ export abstract class EndpointCredentials {
   protected abstract sealTicketsWith(key: Uint8Array): void;
 
   protected use(material: TlsMaterial): void {
-    const { authorities, denied } = material;
+    const { authorities, denied, identity, cert } = material;
+    if (cert !== this.chain && identity.fingerprint === this.identity.fingerprint) this.renewedIntermediates = cert;
     this.material = material;
     this.currentTrust = { authorities, denied: new Set([...denied, ...this.deniedByCluster]) };
   }

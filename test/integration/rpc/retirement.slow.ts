@@ -277,6 +277,17 @@ describeTransports('an open connection', (endpoint) => {
     });
   }
 
+  it('is replaced without its session when the client renews only its intermediate', async () => {
+    const issuer = await authority('intermediate', oldCa);
+    const renewed = await authority('intermediate', oldCa, { key: issuer.key });
+    const pem = await pemOf('client', issuer, [oldCa], [issuer]);
+    const client = await node('client', pem);
+    await busy(await node('worker', await pemOf('worker', oldCa, [oldCa])), client);
+    await client.reload({ cert: pem.cert.replace(issuer.pem, renewed.pem) });
+    await until('the replacement', () => client.main.counters.connectionsOpened === 2);
+    expect([...client.main.connections()].map(({ resumed }) => resumed)).to.deep.equal([false, false]);
+  });
+
   it('starts no handler for an untrusted client that ignores the request to reconnect', async () => {
     const worker = await node('worker', await pemOf('worker', newCa, [oldCa, newCa]));
     const client = await node('client', await pemOf('client', oldCa, [oldCa, newCa]));
