@@ -798,8 +798,9 @@ export class ServerCall implements CallContext {
   }
 
   get values(): Map<unknown, unknown> {
-    this.contextValues ??= new Map();
-    return this.contextValues;
+    const call = this.originalCall;
+    call.contextValues ??= new Map();
+    return call.contextValues;
   }
 
   remainingMs(): number | undefined {
