@@ -172,7 +172,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
       this.onWornOut();
     };
     // Jitter keeps connections that were opened together from being replaced together.
-    this.ageTimer = clock.setTimer(connectionAgeMsMax * (1 - 0.1 * random.float()), onOld, { unref: true });
+    this.ageTimer ??= clock.setTimer(connectionAgeMsMax * (1 - 0.1 * random.float()), onOld, { unref: true });
   }
 
   /**
