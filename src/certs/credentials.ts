@@ -34,7 +34,7 @@ export interface CredentialTexts {
  */
 export function parseCredentials(pem: CredentialTexts, names: CredentialTexts): ParsedCredentials {
   const trusted = distinct(parseCertificates(pem.ca, names.ca));
-  const authorities = renewalsFirst(trusted, trusted);
+  const authorities = renewalsFirst(trusted);
   const given = distinct(parseCertificates(pem.cert, names.cert));
   const key = parseKey(pem.key, names.key);
   const leaf = given.find((certificate) => certificate.checkPrivateKey(key));
@@ -51,8 +51,7 @@ export function parseCredentials(pem: CredentialTexts, names: CredentialTexts): 
     const problem = intermediate && missingRoot(intermediate, names);
     throw new FlotillaError('CERT_INVALID', problem ?? `${names.ca} has no certificate of an authority (CA:TRUE)`);
   }
-  const all = [...given, ...authorities];
-  const intermediates = renewalsFirst(all, all).filter((certificate) => !isRoot(certificate));
+  const intermediates = renewalsFirst([...given, ...authorities]).filter((certificate) => !isRoot(certificate));
   const path = [leaf];
   for (const certificate of path) {
     const issuer = intermediates.find((other) => !path.includes(other) && certificate.checkIssued(other));
@@ -145,16 +144,13 @@ export function expiredIssuerProblem(issuer: IssuerExpiry | undefined, wallMs: n
  * Moves a CA's old certificate behind its renewal, so that handshakes use the longer-lived one. Certificates from different
  * issuers keep their order, because a peer may trust only the first one's root.
  */
-function renewalsFirst(
-  certificates: readonly X509Certificate[],
-  issuers: readonly X509Certificate[],
-): X509Certificate[] {
+function renewalsFirst(certificates: readonly X509Certificate[]): X509Certificate[] {
   const renews = (next: X509Certificate, old: X509Certificate): boolean =>
     next.subject === old.subject &&
     Date.parse(next.validTo) > Date.parse(old.validTo) &&
     Date.parse(next.validFrom) <= Date.now() &&
     next.publicKey.equals(old.publicKey) &&
-    issuersOf(next, issuersOf(old, issuers)).length > 0;
+    issuersOf(next, issuersOf(old, certificates)).length > 0;
   const withRenewals = (old: X509Certificate): X509Certificate[] => {
     const next = certificates.find((other) => other.ca && renews(other, old));
     return next === undefined ? [old] : [...withRenewals(next), old];

@@ -19,7 +19,7 @@ export interface ExpiryWarningsOptions {
 }
 
 /**
- * Logs a warning 30, 7 and 1 days before the earliest expiry in the node's chain, and an error once it has.
+ * Logs a warning 30, 7 and 1 days before the earliest expiry in the node's chain, and an error once that has passed.
  * Returns a function that stops the checks.
  */
 export function startExpiryWarnings({ expiry, clock, logger }: ExpiryWarningsOptions): () => void {
