@@ -2,7 +2,8 @@ import { finished, Readable } from 'node:stream';
 import { adoptError, asOperationError, operationError, originOf, type RpcError, setOrigin } from '../../base/index.js';
 import { setImmediate } from '../../system/index.js';
 import { MessageQueue } from '../messages/queue.js';
-import { isIterator, isNodeStream, isOpenBeforeRead, isWebStream, MessageSource } from '../messages/source.js';
+import { MessageSource } from '../messages/source.js';
+import { isIterator, isNodeStream, isOpenBeforeRead, isWebStream } from '../messages/source-kinds.js';
 import type { Messages } from '../stream-input.js';
 import { type CallerLifetime, RetryWait } from './retry-wait.js';
 

@@ -1,7 +1,8 @@
 import { AsyncResource } from 'node:async_hooks';
 import { operationError } from '../../base/index.js';
 import { isMessages, type Messages } from '../stream-input.js';
-import { isOpenBeforeRead, MessageSource } from './source.js';
+import { MessageSource } from './source.js';
+import { isOpenBeforeRead } from './source-kinds.js';
 
 /**
  * Returns an input that a call can read again from its start. A `ClusterClient` can then retry an idempotent upload even after a

@@ -4,6 +4,15 @@ import { types } from 'node:util';
 import { operationError, RpcError, typeOf } from '../../base/index.js';
 import type { Messages } from '../stream-input.js';
 import { MessageQueue } from './queue.js';
+import {
+  carriesResponse,
+  hasMethod,
+  isHttpRequest,
+  isIterator,
+  isNodeStream,
+  isOpenBeforeRead,
+  isWebStream,
+} from './source-kinds.js';
 
 /**
  * Reads the messages that an application provides: the input of a call, or the output of a handler. Unlike a `for await` loop,
@@ -138,35 +147,6 @@ export function throwIfLost(messages: Messages): void {
   }
 }
 
-export function isNodeStream(value: unknown): value is Readable {
-  return hasMethod(value, 'pipe') && hasMethod(value, 'destroy') && hasMethod(value, 'listeners');
-}
-
-export function isWebStream(value: unknown): value is ReadableStream<unknown> {
-  return hasMethod(value, 'getReader');
-}
-
-/** Whether messages can hold resources before they are read, as a file or the iterator of `events.on` does. */
-export function isOpenBeforeRead(value: unknown): boolean {
-  return isNodeStream(value) || isWebStream(value) || (isIterator(value) && typeOf(value) !== 'AsyncGenerator');
-}
-
-export function isIterator(value: unknown): value is AsyncIterator<unknown> {
-  return hasMethod(value, Symbol.asyncIterator) && hasMethod(value, 'next') && hasMethod(value, 'return');
-}
-
-/** Destroying an HTTP request or a socket would prevent the application from reporting the outcome of the call on it. */
-function carriesResponse(stream: Readable): boolean {
-  const { remoteAddress, server } = stream as Readable & Record<string, unknown>;
-  const isSocket = remoteAddress !== undefined || hasMethod(server, 'listen');
-  return isHttpRequest(stream) || isSocket || hasMethod(stream, 'respond');
-}
-
-function isHttpRequest(stream: Readable): boolean {
-  const { method, httpVersion } = stream as Readable & Record<string, unknown>;
-  return typeof method === 'string' && httpVersion !== undefined;
-}
-
 export function iteratorOf(messages: Messages): AsyncIterator<unknown> {
   if (isWebStream(messages)) return webIterator(messages);
   if (isNodeStream(messages) && isHttpRequest(messages) && hasMethod(messages, 'iterator')) return bodyOf(messages);
@@ -203,10 +183,6 @@ function webIterator(stream: ReadableStream<unknown>): AsyncIterator<unknown> {
       return END;
     },
   };
-}
-
-function hasMethod(value: unknown, name: PropertyKey): boolean {
-  return typeof (value as Record<PropertyKey, unknown> | null | undefined)?.[name] === 'function';
 }
 
 function ignore(): void {}

@@ -1,6 +1,7 @@
 import { isPromise } from '../../base/index.js';
 import { streamOf } from '../interceptor.js';
-import { isIterator, isWebStream, MessageSource } from '../messages/source.js';
+import { MessageSource } from '../messages/source.js';
+import { isIterator, isWebStream } from '../messages/source-kinds.js';
 import type { CallContext } from '../service.js';
 import type { Messages } from '../stream-input.js';
 
