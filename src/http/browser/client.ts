@@ -147,6 +147,7 @@ async function* call(
     if (kind === 'unary') yield parseMessage(await response.text());
     else yield* repliesOf(response, silenceMs, controller);
   } catch (cause) {
+    inputs?.onFailure();
     if (cause instanceof GatewayError) throw cause;
     if (signal?.aborted) throw localError(CANCELLED, `${path} was cancelled`, isSent, cause);
     if (controller.signal.aborted && controller.signal.reason !== SILENCE)

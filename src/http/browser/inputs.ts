@@ -3,6 +3,8 @@ export interface Inputs {
   next(): Promise<Step>;
   /** Releases the source, also during a pending `next()`. */
   close(): Promise<void>;
+  /** Call it when the call has failed. */
+  onFailure(): void;
 }
 
 interface Step {
@@ -21,13 +23,34 @@ interface Source extends Iterable<unknown>, Partial<AsyncIterable<unknown>> {
   destroy?(): void;
 }
 
-/**
- * Streams are closed directly, because `return()` on their iterators waits for a pending `next()`.
- *
- * @throws TypeError if `input` is not iterable, or is a locked stream
- */
+/** @throws TypeError if `input` is not iterable, is a locked stream, or was used up by a failed call */
 export function openInputs(input: unknown): Inputs {
-  const source = input as Source;
+  const source = Object(input) as Source;
+  if (spent.has(source)) throw new TypeError('an earlier call has read this input: create a new one for each call');
+  const { next, close } = openSource(source);
+  let isEmpty: boolean | undefined;
+  return {
+    async next() {
+      const step = await next();
+      isEmpty ??= step.done === true;
+      return step;
+    },
+    close,
+    onFailure() {
+      if (!isEmpty && isOneShot(source)) spent.add(source);
+    },
+  };
+}
+
+/** Any other source may start again. */
+function isOneShot(source: Source): boolean {
+  return 'pipe' in source || 'getReader' in source || ('next' in source && Symbol.toStringTag in source);
+}
+
+const spent = new WeakSet<object>();
+
+/** Streams are closed directly, because `return()` on their iterators waits for a pending `next()`. */
+function openSource(source: Source): Omit<Inputs, 'onFailure'> {
   const reader = source.getReader?.();
   if (reader !== undefined) {
     return {
