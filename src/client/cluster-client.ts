@@ -35,7 +35,6 @@ import type { CallEnvironment } from './calls/environment.js';
 import { withShard } from './calls/pickers/owner.js';
 import { resumableStream } from './calls/resumable-stream.js';
 import { streamReplies, streamReply } from './calls/stream.js';
-import { withUsedInputGuard } from './calls/used-input-guard.js';
 import { closedError } from './calls/waiting-calls.js';
 import { openParts } from './connect.js';
 import { CurrentDirector } from './current-director.js';
@@ -84,8 +83,9 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     this.director = new CurrentDirector(deps.watcher, deps.env);
     this.admin = new ClusterAdmin(this.director);
     this.lifetime = { clock: deps.env.clock, ended: this.closed.signal, closeUnreadInput: deps.env.closeUnreadInput };
-    const interceptors = deps.interceptors.map((interceptor) => withUsedInputGuard(deps.env, interceptor));
-    this.invoke = capturingChain<ClusterCallOptions>(this.lifetime, interceptors, (request) => this.dispatch(request));
+    this.invoke = capturingChain<ClusterCallOptions>(this.lifetime, deps.interceptors, (request) =>
+      this.dispatch(request),
+    );
   }
 
   /**

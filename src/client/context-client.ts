@@ -107,7 +107,7 @@ export class ContextClient implements Caller<ClusterCallOptions> {
 
   async clientStream(method: MethodRef, inputs: Messages, options: ClusterCallOptions = {}): Promise<unknown> {
     return await ownStream(this.lifetime(), { method, input: inputs, options }, (owned) =>
-      this.whenReady(method, inputs, owned.options, (client, captured, within) =>
+      this.whenReady(method, owned.input, owned.options, (client, captured, within) =>
         client.clientStream(method, captured as Messages, within),
       ),
     );

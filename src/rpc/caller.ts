@@ -21,7 +21,7 @@ import {
   methodNames,
   type Service,
 } from './service.js';
-import { hasRequest, isMessages, type Messages } from './stream-input.js';
+import { hasRequest, isSource, type Messages } from './stream-input.js';
 
 /**
  * The options of a call. They are read when the call is made. An invalid value or a misspelt name fails the call with
@@ -263,9 +263,7 @@ function clientMethod<Options extends CallOptions>(ref: MethodRef, caller: Calle
  */
 function requireStream(input: unknown, { name, definition }: MethodRef): Messages {
   const needsRequest = definition.streamRequest !== undefined;
-  const isValid = needsRequest
-    ? hasRequest(input) && 'request' in input && isMessages(input.messages)
-    : isMessages(input);
+  const isValid = needsRequest ? hasRequest(input) && 'request' in input && isSource(input.messages) : isSource(input);
   if (isValid) return input as Messages;
   const form = needsRequest ? '{ request, messages }, with ' : '';
   throw operationError('INPUT_INVALID', `${name} takes ${form}an iterable or async iterable of messages`);

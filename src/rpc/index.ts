@@ -63,7 +63,7 @@ export {
 export { BackgroundCompressor, type CompressionPolicy, readPayload } from './messages/payload.js';
 export { isReopenable, reopenable } from './messages/reopenable.js';
 export { ResendableSource } from './messages/resendable-source.js';
-export { MessageSource, markLost, throwIfLost } from './messages/source.js';
+export { MessageSource } from './messages/source.js';
 export { isMoved } from './moved.js';
 export { CallGroup, CallGroups } from './overload/call-groups.js';
 export { expiredError, isQueueTimeout, isShed, shedError } from './overload/errors.js';

@@ -13,6 +13,18 @@ export function isMessages(input: unknown): input is Messages {
   return typeof input === 'object' && input !== null && (Symbol.asyncIterator in input || Symbol.iterator in input);
 }
 
+/** What `pipeline` reads although it is not iterable: a generator function, a legacy stream, a `Blob` or a `TransformStream`. */
+export function isPipelineSource(input: unknown): input is object {
+  if (typeof input === 'function') return true;
+  if (typeof input !== 'object' || input === null || isMessages(input)) return false;
+  const isBlob = 'stream' in input && 'arrayBuffer' in input;
+  return isBlob || ('pipe' in input && 'on' in input) || ('readable' in input && isMessages(input.readable));
+}
+
+export function isSource(input: unknown): boolean {
+  return isMessages(input) || isPipelineSource(input);
+}
+
 /** The input decides, not the definition: a caller that knows a method only by name may send the request as the first message. */
 export function hasRequest(input: unknown): input is RequestAndMessages {
   return typeof input === 'object' && input !== null && 'messages' in input && !isMessages(input);

@@ -31,7 +31,6 @@ export class BufferedUpload {
   private messages: unknown[] = [];
   private inputBytes = 0;
   private heldBytes = 0;
-  private hasRead = false;
   private isReleased = false;
 
   constructor(env: CallEnvironment, request: StreamRequest, bytesMax: number) {
@@ -57,9 +56,6 @@ export class BufferedUpload {
         input: withMessages(input, buffered),
         options: Object.assign({}, options, remaining),
       });
-    } catch (error) {
-      if (this.hasRead) this.source.markLost();
-      throw error;
     } finally {
       this.release();
     }
@@ -89,7 +85,6 @@ export class BufferedUpload {
     for await (const message of this.source) {
       // A generator delivers one more message after it was closed.
       if (this.isReleased) return;
-      this.hasRead = true;
       this.add(message);
       if (this.heldBytes - pausedAtBytes >= BYTES_PER_ITERATION) {
         pausedAtBytes = this.heldBytes;

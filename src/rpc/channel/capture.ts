@@ -2,7 +2,7 @@
  * A call sends its input and options as they were when it was made, however long it waits and however often it is
  * retried. Every entry point captures them with the functions of this file.
  */
-import { isDate, isPromise, LIMITS, operationErrorFrom, typeOf } from '../../base/index.js';
+import { isDate, isPromise, LIMITS, operationErrorFrom } from '../../base/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
 import {
   type ClientInterceptor,
@@ -12,6 +12,7 @@ import {
   hasStreamResult,
 } from '../interceptor.js';
 import { captureMessage } from '../messages/encoding.js';
+import { isCollection } from '../messages/source-kinds.js';
 import type { MethodKind } from '../service.js';
 import { hasRequest } from '../stream-input.js';
 import { isTypedArray, setOwn } from '../wire/marks.js';
@@ -28,14 +29,27 @@ export function capturingChain<Options extends CallOptions>(
   interceptors: readonly ClientInterceptor<Options>[],
   start: ClientInvoke<Options>,
 ): ClientInvoke<Options> {
-  const innermost = withPreparedInput(caller, captureInput, start);
-  return interceptors.length === 0
-    ? innermost
-    : withPreparedInput(
-        caller,
-        (method, input) => copyInput(method.definition.kind, input),
-        withOperationErrors(chainClient(interceptors, innermost)),
-      );
+  const send = withPreparedInput(captureInput, start);
+  const innermost: ClientInvoke<Options> = (request) => ownStream(caller, request, send);
+  if (interceptors.length === 0) return innermost;
+  const layers = interceptors.map((interceptor) => owningInput(caller, interceptor));
+  const intercept = withPreparedInput(
+    (method, input) => copyInput(method.definition.kind, input),
+    withOperationErrors(chainClient(layers, innermost)),
+  );
+  return (request) => ownStream(caller, request, intercept, true);
+}
+
+/** Gives an interceptor its input as a call gets it, because an outer one may retry with an input that this one has wrapped. */
+function owningInput<Options extends CallOptions>(
+  caller: CallerLifetime,
+  interceptor: ClientInterceptor<Options>,
+): ClientInterceptor<Options> {
+  return (next) => {
+    const invoke = chainClient([interceptor], next);
+    return (request) =>
+      hasStreamInput(request.method.definition.kind) ? ownStream(caller, request, invoke, true) : invoke(request);
+  };
 }
 
 /** An error that an interceptor throws describes the intercepted call. `ownStream` marks those of a stream of replies. */
@@ -55,11 +69,10 @@ function throwOperationError(error: unknown): never {
 }
 
 function withPreparedInput<Options extends CallOptions>(
-  caller: CallerLifetime,
   prepare: (method: MethodRef, input: unknown) => unknown,
   next: ClientInvoke<Options>,
 ): ClientInvoke<Options> {
-  const start: ClientInvoke<Options> = ({ method, input, options }) => {
+  return ({ method, input, options }) => {
     const { kind } = method.definition;
     let request: Parameters<typeof next>[0];
     try {
@@ -69,7 +82,6 @@ function withPreparedInput<Options extends CallOptions>(
     }
     return next(request);
   };
-  return (request) => ownStream(caller, request, start);
 }
 
 /**
@@ -135,8 +147,4 @@ function copyData(value: unknown, copies: Map<object, unknown>, depth: number): 
   const copy: Record<string, unknown> = remember(Object.setPrototypeOf({ ...value }, prototype));
   for (const key of Object.keys(copy)) setOwn(copy, key, copyOf(copy[key]));
   return copy;
-}
-
-function isCollection(input: unknown): input is Iterable<unknown> {
-  return Array.isArray(input) || typeOf(input) === 'Set';
 }

@@ -1,9 +1,12 @@
-import { finished, Readable } from 'node:stream';
+import { finished, type Readable } from 'node:stream';
 import { adoptError, asOperationError, operationError, originOf, type RpcError, setOrigin } from '../../base/index.js';
-import { setImmediate } from '../../system/index.js';
+import { queueMicrotask, setImmediate } from '../../system/index.js';
+import { FlowHold } from '../messages/flow-hold.js';
+import { InputUse } from '../messages/input-use.js';
+import { override } from '../messages/override.js';
 import { MessageQueue } from '../messages/queue.js';
 import { MessageSource } from '../messages/source.js';
-import { isIterator, isNodeStream, isOpenBeforeRead, isWebStream } from '../messages/source-kinds.js';
+import { carriesResponse, isIterator, isNodeStream, isOpenBeforeRead, isWebStream } from '../messages/source-kinds.js';
 import type { Messages } from '../stream-input.js';
 import { type CallerLifetime, RetryWait } from './retry-wait.js';
 
@@ -15,10 +18,14 @@ import { type CallerLifetime, RetryWait } from './retry-wait.js';
 export class HeldInput {
   private readonly input: Messages;
   private readonly source: MessageSource;
-  private readonly holders = new Set<ErrorListener>();
+  private readonly use: InputUse;
+  private readonly flow: FlowHold | undefined;
+  /** Outermost first. */
+  private readonly holders = new Set<Holder>();
   /** Whether it was closed although no call had read it. */
   private isDiscarded = false;
-  private hasIteratorBeenRead = false;
+  /** The input's progress when its last call began. */
+  private progressAtCall = 0;
   /** Whether the last call has failed. */
   private mayBeRetried = false;
   private firstFailureMs: number | undefined;
@@ -27,19 +34,21 @@ export class HeldInput {
   private constructor(input: Messages) {
     this.input = input;
     this.source = new MessageSource(input);
+    this.use = InputUse.of(input);
+    this.flow = FlowHold.of(input);
     const report = (error: unknown): void => {
       // The reader closes an input that the handler no longer needs, and the reply may still follow.
       if (MessageSource.readerOf(input)?.isTruncated === true) return;
-      for (const onError of this.holders) onError(error);
+      for (const holder of this.holders) holder.onInputError(error);
     };
     if (isNodeStream(input)) input.once('error', report);
     else if (input instanceof ReadableStream) finished(input as unknown as Readable, (error) => error && report(error));
-    else if (isIterator(input)) this.observe(input);
+    else if (isIterator(input)) this.rejectEnd(input);
   }
 
   /** `undefined` for an input that needs no closing until it is read, and for one that another call owns. */
   static of(input: Messages): HeldInput | undefined {
-    if (!isOpenBeforeRead(input) || input instanceof MessageSource || input instanceof MessageQueue) return undefined;
+    if (!isOpenBeforeRead(input) || input instanceof MessageQueue) return undefined;
     const known = heldInputs.get(input);
     if (known !== undefined) return known;
     RetryWait.expireOldestAtLimit();
@@ -48,31 +57,47 @@ export class HeldInput {
     return held;
   }
 
-  /**
-   * Keeps the input open, and passes its error to `onError`, until {@link release}.
-   *
-   * @throws the error with which the input has failed; RpcError `INPUT_INVALID` if it was closed, because it would seem empty
-   */
-  hold(onError: ErrorListener): void {
+  /** @throws the error with which the input has failed; RpcError `INPUT_INVALID` if it was closed, because it would seem empty */
+  requireOpen(): void {
     const { input } = this;
     if (isNodeStream(input) && input.errored) throw unsentError(adoptError(input.errored));
     const isClosed = this.isDiscarded || MessageSource.readerOf(input)?.isTruncated === true;
     // An iterator can ignore `return`, and a socket is left open.
     if (isClosed && (isNodeStream(input) ? input.destroyed : isWebStream(input))) throw closedError();
-    this.retryWait?.cancel();
-    // The program may have taken a message between two calls.
-    if (this.holders.size === 0) this.hasIteratorBeenRead = false;
-    this.holders.add(onError);
   }
 
+  /** Keeps the input open and from flowing, and passes its error to `holder`, until {@link release}. */
+  hold(holder: Holder): void {
+    this.retryWait?.cancel();
+    // The program may have taken a message between two calls.
+    if (this.holders.size === 0) this.progressAtCall = this.use.progress;
+    this.holders.add(holder);
+    this.flow?.hold(holder.isInterceptor);
+    // Ends the effect of `yieldToCaller` before an asynchronous interceptor continues.
+    if (this.flow !== undefined && holder.isInterceptor) queueMicrotask(this.yieldToHolder);
+  }
+
+  /** Call it when the call returns to the program. A listener that the program adds now only watches the stream. */
+  yieldToCaller(): void {
+    if (this.flow !== undefined) this.flow.expectsReader = false;
+  }
+
+  /** Lets the innermost holder read a stream with a listener or a pipe, if it is an interceptor. */
+  readonly yieldToHolder = (): void => {
+    if (this.flow !== undefined) this.flow.expectsReader = [...this.holders].at(-1)?.isInterceptor === true;
+  };
+
   /** The outermost layer of a call is the last to release its input, so it decides whether a retry may follow. */
-  release(onError: ErrorListener, caller: CallerLifetime, mayBeRetried: boolean): void {
+  release(holder: Holder, caller: CallerLifetime, mayBeRetried: boolean): void {
     this.mayBeRetried = mayBeRetried;
-    if (!this.holders.delete(onError) || this.holders.size > 0) return;
+    if (!this.holders.delete(holder)) return;
+    this.yieldToHolder();
+    if (this.holders.size > 0) return;
+    this.flow?.release();
     const isTakenBack = this.watchForReader();
     // The code that catches the call's error may pass the unread input to another call, or read it.
     setImmediate(() => {
-      if (this.holders.size === 0 && !isTakenBack()) this.onUnused(onError, caller);
+      if (this.holders.size === 0 && !isTakenBack()) this.onUnused(holder, caller);
     });
   }
 
@@ -83,7 +108,7 @@ export class HeldInput {
     return () => this.isFlowing() || (this.hasReader() && !hadReader) || this.dataListeners() > dataListeners;
   }
 
-  private onUnused(onError: ErrorListener, caller: CallerLifetime): void {
+  private onUnused(holder: Holder, caller: CallerLifetime): void {
     this.retryWait?.cancel();
     const reader = MessageSource.readerOf(this.input);
     if (reader !== undefined) {
@@ -92,10 +117,12 @@ export class HeldInput {
       return;
     }
     // An interceptor may have left a call running that reads the input through a generator.
-    onError(closedError());
+    holder.onInputError(closedError());
     // A pipe of an interceptor may have taken messages, which a retry would lack.
-    const isPartlyRead = this.hasReader() || (this.dataListeners() > 0 && this.isDisturbed());
-    if (caller.closeUnreadInput === 'never' && !isPartlyRead) return;
+    const isPartlyRead = this.hasReader() || this.use.progress > this.progressAtCall;
+    const staysOpen = caller.closeUnreadInput === 'never';
+    if ((staysOpen || this.isAwaited()) && this.resume()) return;
+    if (staysOpen && !isPartlyRead) return;
     const mayWait = caller.closeUnreadInput !== 'immediately' && caller.ended?.aborted !== true;
     const isReusable = !isPartlyRead && !(isNodeStream(this.input) && this.input.destroyed);
     if (this.mayBeRetried && mayWait && isReusable) this.awaitRetry(caller);
@@ -106,31 +133,39 @@ export class HeldInput {
     const nowMs = caller.clock.nowMs();
     this.firstFailureMs ??= nowMs;
     const isTakenBack = this.watchForReader();
-    const wasDisturbed = this.isDisturbed();
+    const { progress } = this.use;
     this.retryWait = new RetryWait(caller, nowMs - this.firstFailureMs, () => {
-      const wasRead = this.isDisturbed() && !wasDisturbed;
-      if (!wasRead && !isTakenBack()) this.discard();
+      if (this.use.progress <= progress && !isTakenBack()) this.discard();
     });
   }
 
   private discard(): void {
+    if (this.resume()) return;
     this.isDiscarded = true;
     void this.source.close();
+  }
+
+  /** Leaves a stream to its listeners and pipes, if only the call has stopped it. Returns whether it did. */
+  private resume(): boolean {
+    if (this.flow?.isInterrupted !== true) return false;
+    (this.input as Readable).resume();
+    return true;
+  }
+
+  /** Whether a pipe, a listener or a connection waits for the end of a stream, which therefore cannot wait for a retry. */
+  private isAwaited(): boolean {
+    const { input } = this;
+    return isNodeStream(input) && (input.listenerCount('end') > 0 || carriesResponse(input));
   }
 
   private isFlowing(): boolean {
     return isNodeStream(this.input) && this.input.readableFlowing === true;
   }
 
-  /** Whether a stream has ever been read. It reveals a reader that has no listener or lock between its reads. */
-  private isDisturbed(): boolean {
-    return Readable.isDisturbed(this.input as Readable);
-  }
-
   private hasReader(): boolean {
     const { input } = this;
     if (isNodeStream(input)) return input.listenerCount('readable') > 0;
-    return isWebStream(input) ? input.locked : this.hasIteratorBeenRead;
+    return isWebStream(input) ? input.locked : this.use.progress > this.progressAtCall;
   }
 
   /** A new listener reveals a pipe, which does not flow while its destination is full. */
@@ -138,16 +173,13 @@ export class HeldInput {
     return isNodeStream(this.input) ? this.input.listenerCount('data') : 0;
   }
 
-  /** Unlike a stream, an iterator does not show that it has a reader, and a closed one seems complete. */
-  private observe(iterator: AsyncIterator<unknown>): void {
-    const { next } = iterator;
-    const value: typeof next = async (...args) => {
-      this.hasIteratorBeenRead = true;
-      const result = await next.apply(iterator, args);
+  /** Unlike a stream, a closed iterator would seem complete to a later reader. */
+  private rejectEnd(iterator: AsyncIterator<unknown>): void {
+    override(iterator, 'next', (next) => async (...args) => {
+      const result = await next(...args);
       if (result.done === true && this.isDiscarded) throw closedError();
       return result;
-    };
-    Reflect.defineProperty(iterator, 'next', { value, writable: true, configurable: true });
+    });
   }
 }
 
@@ -158,7 +190,12 @@ function closedError(): RpcError {
   );
 }
 
-type ErrorListener = (error: unknown) => void;
+/** One layer of a call. */
+export interface Holder {
+  /** Whether the layer passes the input to an interceptor, and not to the code that sends it. */
+  readonly isInterceptor: boolean;
+  onInputError(error: unknown): void;
+}
 
 const heldInputs = new WeakMap<object, HeldInput>();
 

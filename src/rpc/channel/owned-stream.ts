@@ -10,44 +10,62 @@ import {
 } from '../../base/index.js';
 import type { CallOptions } from '../caller.js';
 import { type ClientInvoke, type ClientRequest, hasStreamInput, hasStreamResult } from '../interceptor.js';
-import { iteratorOf } from '../messages/source.js';
+import { attach, detach, openPartOf } from '../messages/attach.js';
+import { InputUse } from '../messages/input-use.js';
+import { isReopenable } from '../messages/reopenable.js';
+import { iteratorOf, MessageSource } from '../messages/source.js';
+import { isCollection } from '../messages/source-kinds.js';
 import { INTERNAL_PREFIX } from '../service.js';
-import { messagesOf } from '../stream-input.js';
+import { isSource, type Messages, messagesOf, withMessages } from '../stream-input.js';
 import { watchSignals } from './call.js';
 import { CALL_OPTIONS } from './call-options.js';
-import { HeldInput } from './held-input.js';
+import { HeldInput, type Holder } from './held-input.js';
 import type { CallerLifetime } from './retry-wait.js';
 
 /**
  * Makes a call with `start`. Wherever the call waits, an error of its input fails it, and `return` on its replies cancels it.
  * Its input is closed however it ends, unless a retry or the program takes it over.
+ *
+ * @param isInterceptor whether `start` is one
  */
 export function ownStream<Options extends CallOptions>(
   caller: CallerLifetime,
   request: ClientRequest<Options>,
   start: ClientInvoke<Options>,
+  isInterceptor = false,
 ): Promise<unknown> | AsyncIterable<unknown> {
   const { method, input } = request;
   const { kind } = method.definition;
   if (kind === 'unary' || method.name.startsWith(INTERNAL_PREFIX)) return start(request);
-  const held = hasStreamInput(kind) ? HeldInput.of(messagesOf(input)) : undefined;
+  const ownsInput = hasStreamInput(kind) && canLoseMessages(messagesOf(input));
   const hasOwner = request.options?.ownerSignal !== undefined;
-  if (held === undefined && (hasOwner || kind === 'clientStream')) return start(request);
-  const owner = new StreamOwner(caller, held);
-  let options: Options;
+  if (!ownsInput && (hasOwner || kind === 'clientStream')) return start(request);
+  const owner = new StreamOwner(caller, isInterceptor);
+  let owned: ClientRequest<Options>;
   try {
-    options = owner.begin(request.options);
+    const messages = ownsInput ? owner.takeInput(messagesOf(input)) : undefined;
+    const options = owner.begin(request.options);
+    const isUnchanged = messages === undefined || messages === messagesOf(input);
+    owned = Object.assign({}, request, { input: isUnchanged ? input : withMessages(input, messages), options });
   } catch (error) {
     owner.end();
     return hasStreamResult(kind) ? failedStream(error) : Promise.reject(operationErrorFrom(error));
   }
   try {
-    const result = start({ method, input, options });
+    const result = start(owned);
     return hasStreamResult(kind) ? new Replies(owner, result as AsyncIterable<unknown>) : replyOf(owner, result);
   } catch (error) {
     owner.end();
     throw error;
+  } finally {
+    owner.input?.yieldToCaller();
   }
+}
+
+/** False for an input that can be read any number of times, and for one that an outer layer of the call reads. */
+export function canLoseMessages(source: unknown): source is object {
+  const isRepeatable = isCollection(source) || isReopenable(source);
+  return isSource(source) && !isRepeatable && !(source instanceof MessageSource);
 }
 
 /** A stream that throws `error` to its reader. */
@@ -64,37 +82,67 @@ export function errorForCaller(thrown: unknown): unknown {
   return thrown instanceof RpcError && !thrown.maybeExecuted ? adoptError(thrown) : thrown;
 }
 
-class StreamOwner {
+class StreamOwner implements Holder {
+  readonly isInterceptor: boolean;
+  input: HeldInput | undefined;
   private readonly controller = new AbortController();
   private readonly caller: CallerLifetime;
-  private readonly input: HeldInput | undefined;
+  /** What this layer has made of the input that it was given, unless that is the input itself. */
+  private attached: Messages | undefined;
+  /** Set until the call has succeeded. */
+  private use: InputUse | undefined;
+  private progressAtStart = 0;
   private callerSignal: AbortSource | undefined;
   private inputError: RpcError | undefined;
   private hasEnded = false;
   /** Whether the call has started and was not completed, so that its end is a failure. */
   private mayBeRetried = false;
 
-  constructor(caller: CallerLifetime, input: HeldInput | undefined) {
+  constructor(caller: CallerLifetime, isInterceptor: boolean) {
     this.caller = caller;
-    this.input = input;
+    this.isInterceptor = isInterceptor;
   }
 
-  /** Returns the options of the call. @throws RpcError if they or the input are invalid */
+  /** Returns the messages to send. @throws RpcError if they have failed or were used */
+  takeInput(source: unknown): Messages {
+    const messages = attach(source);
+    const openPart = openPartOf(messages);
+    if (messages !== source) this.attached = messages;
+    this.input = HeldInput.of(openPart);
+    this.input?.requireOpen();
+    this.use = InputUse.of(openPart);
+    this.progressAtStart = this.use.progress;
+    this.use.requireWhole();
+    this.input?.hold(this);
+    return messages;
+  }
+
+  /** Returns the options of the call. @throws RpcError if they are invalid */
   begin<Options extends CallOptions>(given: Options): Options {
-    this.input?.hold(this.onInputError);
     const options = CALL_OPTIONS.read(given);
-    if (this.input !== undefined) {
+    const outerSignal = options.ownerSignal;
+    const ownerSignal = eitherSignal(outerSignal, this.controller.signal) as AbortSource;
+    if (this.use !== undefined) {
+      this.use.origin = (outerSignal && origins.get(outerSignal)) ?? this.use;
+      origins.set(ownerSignal, this.use.origin);
       // An abort releases the input even if the caller never reads the replies.
       this.callerSignal = watchSignals(options);
       onAbort(this.callerSignal, this.end);
       if (this.callerSignal?.aborted === true) this.end();
     }
-    return Object.assign(options, { ownerSignal: eitherSignal(options.ownerSignal, this.controller.signal) });
+    return Object.assign(options, { ownerSignal });
   }
 
   /** Call it when the program waits for a reply. */
   onStarted(): void {
-    if (!this.hasEnded) this.mayBeRetried = true;
+    if (this.hasEnded || this.mayBeRetried) return;
+    this.mayBeRetried = true;
+    this.input?.yieldToHolder();
+  }
+
+  succeed(): void {
+    this.use = undefined;
+    this.complete();
   }
 
   /** Ends a call that has succeeded, or whose replies the program no longer needs. */
@@ -119,14 +167,20 @@ class StreamOwner {
   readonly end = (): void => {
     this.hasEnded = true;
     offAbort(this.callerSignal, this.end);
-    this.input?.release(this.onInputError, this.caller, this.mayBeRetried && !isWithdrawn(this.callerSignal));
+    this.use?.onFailure(this.progressAtStart);
+    this.input?.release(this, this.caller, this.mayBeRetried && !isWithdrawn(this.callerSignal));
+    if (this.attached !== undefined) detach(this.attached);
+    this.attached = undefined;
   };
 
-  private readonly onInputError = (error: unknown): void => {
+  onInputError(error: unknown): void {
     this.inputError = adoptError(error);
     this.controller.abort(this.inputError);
-  };
+  }
 }
+
+/** The input that the program has passed to a call, by the `ownerSignal` that interceptors pass on with its options. */
+const origins = new WeakMap<AbortSource, InputUse>();
 
 /** Whether the program has cancelled the call. A timeout, as by `AbortSignal.timeout`, is a failure instead. */
 function isWithdrawn(signal: AbortSource | undefined): boolean {
@@ -137,7 +191,7 @@ async function replyOf(owner: StreamOwner, reply: unknown): Promise<unknown> {
   owner.onStarted();
   try {
     const value = await reply;
-    owner.complete();
+    owner.succeed();
     return value;
   } catch (error) {
     owner.end();
@@ -197,7 +251,7 @@ class Replies implements AsyncGenerator<unknown> {
 
   private readonly onResult = (result: IteratorResult<unknown>): IteratorResult<unknown> => {
     this.pendingReads -= 1;
-    if (result.done === true) this.owner.complete();
+    if (result.done === true) this.owner.succeed();
     return result;
   };
 

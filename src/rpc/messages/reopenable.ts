@@ -1,8 +1,9 @@
 import { AsyncResource } from 'node:async_hooks';
 import { operationError } from '../../base/index.js';
-import { isMessages, type Messages } from '../stream-input.js';
+import { isSource } from '../stream-input.js';
+import { openPartOf } from './attach.js';
+import { InputUse } from './input-use.js';
 import { MessageSource } from './source.js';
-import { isOpenBeforeRead } from './source-kinds.js';
 
 /**
  * Returns an input that a call can read again from its start. A `ClusterClient` can then retry an idempotent upload even after a
@@ -21,7 +22,12 @@ export function reopenable<Message>(
   if (typeof open !== 'function') {
     throw operationError('INPUT_INVALID', 'reopenable needs a function that opens the messages');
   }
-  const openSource = AsyncResource.bind(async () => new MessageSource(requireUnread(await open())));
+  // A stream starts to flow on the next tick. If it is opened in a microtask, it is held before that.
+  const openSource = AsyncResource.bind(() =>
+    Promise.resolve()
+      .then(() => open())
+      .then(holdUnread),
+  );
   const input = { [REOPENABLE]: true, [Symbol.asyncIterator]: () => new Reading(openSource) };
   return input as AsyncIterable<Message>;
 }
@@ -58,17 +64,16 @@ class Reading implements AsyncIterator<unknown> {
 }
 
 /** A stream that an earlier attempt has read would seem complete, although it lacks its first messages. */
-function requireUnread(messages: unknown): Messages {
-  if (!isMessages(messages)) {
+function holdUnread(opened: unknown): MessageSource {
+  if (!isSource(opened)) {
     throw operationError('INPUT_INVALID', 'the function of reopenable must return an iterable or async iterable');
   }
-  if (usedStreams.has(messages)) {
+  const source = MessageSource.hold(opened);
+  if (InputUse.of(openPartOf(source.messages)).isReused) {
     throw operationError('INPUT_INVALID', 'the function of reopenable must return a new stream or iterator each time');
   }
-  if (isOpenBeforeRead(messages) || 'next' in messages) usedStreams.add(messages);
-  return messages;
+  return source;
 }
 
-const usedStreams = new WeakSet<object>();
 /** A registered symbol, because the input and the client may come from different copies of the package. */
 const REOPENABLE = Symbol.for('flotilla-rpc.reopenable');

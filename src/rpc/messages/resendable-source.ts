@@ -16,8 +16,6 @@ export class ResendableSource extends MessageSource {
   /** Continues the attempt that waits at the limit of kept bytes. */
   private proceed: (() => void) | undefined;
   private hasAttempt = false;
-  /** Whether the input has ended without a message. */
-  private isEmpty = false;
   private readonly method: NamedMethod;
   /** What each attempt sends before the messages: the request, if the call has one. */
   private readonly prefix: readonly unknown[];
@@ -90,7 +88,6 @@ export class ResendableSource extends MessageSource {
 
   /** Closes the input, unless nothing has read it: the program may then pass it to another call. */
   endAttempts(): void {
-    if (this.kept !== undefined && this.isOpened && !this.isEmpty) this.markLost();
     this.hasAttempt = false;
     this.commit();
   }
@@ -112,7 +109,6 @@ export class ResendableSource extends MessageSource {
 
   private readInto(kept: unknown[]): Promise<IteratorResult<unknown>> {
     return super.next().then((result) => {
-      this.isEmpty = result.done === true && kept.length === 0;
       if (result.done === true) return result;
       // The producer may reuse its buffer for the next message.
       const value = captureMessage(result.value, this.method);

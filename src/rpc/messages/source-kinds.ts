@@ -19,6 +19,20 @@ export function isIterator(value: unknown): value is AsyncIterator<unknown> {
   return hasMethod(value, Symbol.asyncIterator) && hasMethod(value, 'next') && hasMethod(value, 'return');
 }
 
+/** A generator, or an iterator of the language or of Node.js. Unlike a hand-written one, it cannot start again. */
+export function isBuiltInIterator(value: object): boolean {
+  const isOfNode = Object.getPrototypeOf(value) === ASYNC_ITERATOR_PROTOTYPE;
+  return isOfNode || /^(Async)?Generator$| (Async)?Iterator$|^Iterator Helper$/.test(typeOf(value));
+}
+
+export function isCollection(input: unknown): input is Iterable<unknown> {
+  return Array.isArray(input) || typeOf(input) === 'Set';
+}
+
+export function isCollectionIterator(value: unknown): value is Iterator<unknown> {
+  return /^(Array|Map|Set|String) Iterator$/.test(typeOf(value)) && !Object.hasOwn(value as object, 'next');
+}
+
 /** Destroying an HTTP request or a socket would prevent the application from reporting the outcome of the call on it. */
 export function carriesResponse(stream: Readable): boolean {
   const { remoteAddress, server } = stream as Readable & Record<string, unknown>;
@@ -34,3 +48,5 @@ export function isHttpRequest(stream: Readable): boolean {
 export function hasMethod(value: unknown, name: PropertyKey): boolean {
   return typeof (value as Record<PropertyKey, unknown> | null | undefined)?.[name] === 'function';
 }
+
+const ASYNC_ITERATOR_PROTOTYPE: object = Object.getPrototypeOf(Object.getPrototypeOf(async function* () {}).prototype);

@@ -1,9 +1,11 @@
 import { AsyncResource } from 'node:async_hooks';
 import type { Readable } from 'node:stream';
 import { types } from 'node:util';
-import { operationError, RpcError, typeOf } from '../../base/index.js';
+import { RpcError } from '../../base/index.js';
 import type { Messages } from '../stream-input.js';
-import { MessageQueue } from './queue.js';
+import { attach, openPartOf } from './attach.js';
+import { FlowHold } from './flow-hold.js';
+import { InputUse, type Read } from './input-use.js';
 import {
   carriesResponse,
   hasMethod,
@@ -21,9 +23,10 @@ import {
 export class MessageSource implements AsyncIterableIterator<unknown> {
   /** The async context in which the messages were provided. */
   readonly scope = new AsyncResource('FlotillaMessages');
-  private readonly messages: Messages;
+  readonly messages: Messages;
   private iterator: AsyncIterator<unknown> | undefined;
   private isGenerator = false;
+  private observeRead: ((read: Read) => Read) | undefined;
   /** Whether the iterator has ended by itself, after which its `return` must not be called. */
   private hasEnded = false;
   private endRead: ((result: IteratorResult<unknown>) => void) | undefined;
@@ -35,6 +38,13 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
     this.messages = messages;
     // A file can fail to open before it is read, or after it is closed. The reader gets the error from the iterator.
     if (isNodeStream(messages) && !messages.listeners('error').includes(ignore)) messages.on('error', ignore);
+  }
+
+  /** Takes hold of what a handler or another function has returned, so that nothing is lost before the first read. */
+  static hold(returned: unknown): MessageSource {
+    const messages = attach(returned);
+    FlowHold.of(messages)?.hold(true);
+    return new MessageSource(messages);
   }
 
   /** The source that has begun to read these messages, and so is responsible for closing them. */
@@ -59,24 +69,8 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
 
   next(): Promise<IteratorResult<unknown>> {
     if (this.closing !== undefined) return this.end(END);
-    const result = (this.iterator ?? this.open()).next();
-    if (this.isGenerator) return result;
-    // The `return` of a hand-written iterator often leaves its last `next` pending.
-    return new Promise((resolve, reject) => {
-      const endRead = (last: IteratorResult<unknown>): void => void this.end(last).then(resolve, reject);
-      this.endRead = endRead;
-      Promise.resolve(result).then(
-        (read) => {
-          if (read?.done !== true) return resolve(read);
-          this.hasEnded ||= this.closing === undefined;
-          endRead(read);
-        },
-        (error: unknown) => {
-          this.hasEnded ||= this.closing === undefined;
-          reject(this.interruption?.reason ?? error);
-        },
-      );
-    });
+    const read = this.read(this.iterator ?? this.open());
+    return this.observeRead?.(read) ?? read;
   }
 
   /** Closes the messages for their reader. Resolves when they have ended. Idempotent. */
@@ -97,9 +91,25 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
     return this;
   }
 
-  /** Records that no handler got the messages that were read. An iterator would seem complete to the retry that this invites. */
-  markLost(): void {
-    markLost(this.messages);
+  private read(iterator: AsyncIterator<unknown>): Read {
+    const result = iterator.next();
+    if (this.isGenerator) return result;
+    // The `return` of a hand-written iterator often leaves its last `next` pending.
+    return new Promise((resolve, reject) => {
+      const endRead = (last: IteratorResult<unknown>): void => void this.end(last).then(resolve, reject);
+      this.endRead = endRead;
+      Promise.resolve(result).then(
+        (read) => {
+          if (read?.done !== true) return resolve(read);
+          this.hasEnded ||= this.closing === undefined;
+          endRead(read);
+        },
+        (error: unknown) => {
+          this.hasEnded ||= this.closing === undefined;
+          reject(this.interruption?.reason ?? error);
+        },
+      );
+    });
   }
 
   private async end(last: IteratorResult<unknown>): Promise<IteratorResult<unknown>> {
@@ -109,16 +119,19 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
 
   private open(): AsyncIterator<unknown> {
     const { messages } = this;
-    throwIfLost(messages);
+    const openPart = openPartOf(messages);
+    this.observeRead = InputUse.find(openPart)?.open(this);
+    FlowHold.of(messages)?.release();
     this.iterator = iteratorOf(messages);
     // The library's own feeds replace `return` with one that interrupts them.
     this.isGenerator = types.isGeneratorObject(this.iterator) && !Object.hasOwn(this.iterator, 'return');
-    if (isOpenBeforeRead(messages)) readers.set(messages, this);
+    if (isOpenBeforeRead(openPart)) readers.set(openPart, this);
     return this.iterator;
   }
 
   private async release(): Promise<void> {
-    const { messages } = this;
+    const messages = openPartOf(this.messages);
+    FlowHold.of(messages)?.release();
     if (isNodeStream(messages) && !carriesResponse(messages)) messages.destroy();
     // It stays locked, because it would seem empty to a later reader.
     if (isWebStream(messages) && !this.isOpened) await messages.getReader().cancel();
@@ -129,21 +142,6 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
     } finally {
       this.endRead?.(END);
     }
-  }
-}
-
-/** Makes later calls reject messages that a failed call has used up, unless they can start again. */
-export function markLost(messages: Messages): void {
-  // A hand-written iterator may start again, unlike a built-in one such as `array.values()`, or the library's own.
-  const isOneShot = BUILT_IN_ITERATOR.test(typeOf(messages)) || messages instanceof MessageQueue;
-  const isSpent = isNodeStream(messages) ? messages.readableEnded || isHttpRequest(messages) : isWebStream(messages);
-  if (isOneShot || isSpent) lostIterators.add(messages);
-}
-
-/** @throws RpcError `INPUT_INVALID` after {@link markLost} */
-export function throwIfLost(messages: Messages): void {
-  if (lostIterators.has(messages)) {
-    throw operationError('INPUT_INVALID', 'an earlier call has read this iterator: create a new one for each call');
   }
 }
 
@@ -188,6 +186,4 @@ function webIterator(stream: ReadableStream<unknown>): AsyncIterator<unknown> {
 function ignore(): void {}
 
 const readers = new WeakMap<object, MessageSource>();
-const BUILT_IN_ITERATOR = /^((Array|Map|Set) Iterator|Iterator Helper|(Async)?Generator)$/;
-const lostIterators = new WeakSet<object>();
 const END: IteratorReturnResult<undefined> = Object.freeze({ done: true, value: undefined });

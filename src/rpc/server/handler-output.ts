@@ -1,9 +1,10 @@
 import { isPromise } from '../../base/index.js';
 import { streamOf } from '../interceptor.js';
+import { viewOf } from '../messages/attach.js';
+import { FlowHold } from '../messages/flow-hold.js';
 import { MessageSource } from '../messages/source.js';
 import { isIterator, isWebStream } from '../messages/source-kinds.js';
 import type { CallContext } from '../service.js';
-import type { Messages } from '../stream-input.js';
 
 /**
  * The stream that the handler of a call has returned, and those in which interceptors have wrapped it. It needs to know all of
@@ -27,14 +28,16 @@ export class HandlerOutput {
 
   /** Takes ownership of a stream, and remembers the async context in which it was first returned. */
   add(stream: unknown): MessageSource {
-    const source = this.sources.get(stream) ?? new MessageSource(stream as Messages);
-    this.sources.set(stream, source);
+    const source = this.sources.get(stream) ?? MessageSource.hold(stream);
+    this.sources.set(stream, source).set(source.messages, source);
     if (this.isClosed) void source.close(this.closeReason);
     return source;
   }
 
   /** Takes ownership of what a handler or an interceptor has returned, and returns the stream for the next interceptor. */
   adopt(result: unknown): unknown {
+    // The interceptor may have added a listener before it passed the stream on.
+    FlowHold.of(result)?.hold(true);
     if (this.sources.has(result) || this.promises?.has(result) === true) return result;
     if (isPromise(result)) {
       const promise = result.then((resolved) => this.adopt(resolved));
@@ -44,7 +47,7 @@ export class HandlerOutput {
       return stream;
     }
     const source = this.add(result);
-    if (!isIterator(result) && !isWebStream(result)) return result;
+    if (!isIterator(result) && !isWebStream(result)) return source.messages;
     const stream = readThrough(source, result);
     this.sources.set(stream, source);
     return stream;
@@ -100,13 +103,9 @@ export class HandlerOutput {
  * lock a web stream, and take a closed iterator for a complete one.
  */
 function readThrough(source: MessageSource, stream: object): object {
-  return new Proxy(Object.create(stream), {
-    get(_target, key): unknown {
-      const isOfIteration = (key === Symbol.asyncIterator || key === 'next' || key === 'return') && key in stream;
-      const owner = isOfIteration ? source : stream;
-      const member: unknown = Reflect.get(owner, key);
-      return typeof member === 'function' && key !== 'constructor' ? member.bind(owner) : member;
-    },
+  return viewOf(stream, (key) => {
+    const isOfIteration = (key === Symbol.asyncIterator || key === 'next' || key === 'return') && key in stream;
+    return isOfIteration ? source : stream;
   });
 }
 

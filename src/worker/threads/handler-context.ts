@@ -120,21 +120,18 @@ function threadClient(client: ContextClient, lifetime: CallerLifetime): ContextC
   const caller: Caller<ClusterCallOptions> = {
     unary: async (method, input, options) => await unary(withoutSchemas(method), input, options),
     serverStream: (method, input, options = {}) =>
-      replies(lifetime, { method, input, options }, (owned) => serverStream(withoutSchemas(method), input, owned)),
+      replies(lifetime, { method, input, options }, (owned) =>
+        serverStream(withoutSchemas(method), input, owned.options),
+      ),
     clientStream: async (method, input, options = {}) =>
-      await ownStream(lifetime, { method, input, options }, async (owned) => {
-        const sent = forMainThread(input);
-        try {
-          return await clientStream(withoutSchemas(method), sent, owned.options);
-        } catch (error) {
-          const source = messagesOf(sent);
-          if (source instanceof RunnerSource && source.hasDelivered) source.markLost();
-          throw error;
-        }
-      }),
+      await ownStream(
+        lifetime,
+        { method, input, options },
+        async (owned) => await clientStream(withoutSchemas(method), forMainThread(owned.input), owned.options),
+      ),
     bidiStream: (method, input, options = {}) =>
       replies(lifetime, { method, input, options }, (owned) =>
-        bidiStream(withoutSchemas(method), forMainThread(input), owned),
+        bidiStream(withoutSchemas(method), forMainThread(owned.input), owned.options),
       ),
   };
   return Object.defineProperties(
@@ -161,11 +158,11 @@ function withoutSchemas({ name, definition: given }: MethodRef): MethodRef {
 function replies(
   lifetime: CallerLifetime,
   request: ClientRequest<ClusterCallOptions>,
-  call: (options: ClusterCallOptions) => AsyncIterable<unknown>,
+  call: (owned: ClientRequest<ClusterCallOptions>) => AsyncIterable<unknown>,
 ): AsyncIterable<unknown> {
-  return ownStream(lifetime, request, ({ options }) => {
+  return ownStream(lifetime, request, (owned) => {
     try {
-      return asStream(call(options));
+      return asStream(call(owned));
     } catch (error) {
       return failedStream(error);
     }
@@ -173,21 +170,10 @@ function replies(
 }
 
 /** An array is copied as it is now; other inputs are read as the call proceeds. */
-function forMainThread(input: Messages): Messages {
+function forMainThread(input: unknown): Messages {
   const messages = messagesOf(input);
-  if (Array.isArray(messages) || isReopenable(messages)) return input;
-  return withMessages(input, new RunnerSource(messages)) as Messages;
-}
-
-/** The main thread reads a new proxy in each call, so only the runner can recognise an input that is used up. */
-class RunnerSource extends MessageSource {
-  hasDelivered = false;
-
-  override async next(): Promise<IteratorResult<unknown>> {
-    const result = await super.next();
-    this.hasDelivered ||= result.done !== true;
-    return result;
-  }
+  if (Array.isArray(messages) || isReopenable(messages)) return input as Messages;
+  return withMessages(input, new MessageSource(messages)) as Messages;
 }
 
 async function* asStream(inputs: Messages): AsyncGenerator<unknown> {

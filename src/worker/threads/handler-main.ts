@@ -120,8 +120,7 @@ async function run([, id, method, packed, trace, facts, remainingMs]: CallStart)
     );
     const isStream = kind === 'serverStream' || kind === 'bidiStream';
     if (batch !== undefined && Array.isArray(output)) channel.finishBatch(output);
-    else if (isStream)
-      channel.finish('resolve', stream(new MessageSource(output as AsyncIterable<unknown>), channel.signal));
+    else if (isStream) channel.finish('resolve', started(stream(MessageSource.hold(output), channel.signal)));
     else channel.finish('resolve', new Transferred(output));
   } catch (error) {
     channel.finish('reject', error);
@@ -155,6 +154,15 @@ async function* stream(outputs: MessageSource, signal: AbortSignal): AsyncGenera
     await outputs.return();
     tasks -= 1;
   }
+}
+
+/** Reads the first message now, as the main thread would. A generator that wraps a flowing stream misses what precedes its start. */
+function started(outputs: AsyncGenerator<Transferred, true | undefined>): AsyncIterable<Transferred> {
+  const first = outputs.next();
+  first.catch(() => undefined);
+  const unread = [first];
+  const iterator = { next: () => unread.shift() ?? outputs.next(), return: () => outputs.return(undefined) };
+  return { [Symbol.asyncIterator]: () => iterator };
 }
 
 async function shutDown(): Promise<void> {

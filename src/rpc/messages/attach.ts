@@ -1,0 +1,95 @@
+import { PassThrough, pipeline, type Readable } from 'node:stream';
+import { types } from 'node:util';
+import { isPipelineSource, type Messages } from '../stream-input.js';
+import { override } from './override.js';
+import { hasMethod, isCollectionIterator, isNodeStream } from './source-kinds.js';
+
+/**
+ * Returns an iterable that yields all that `source` produces from now on. Most sources wait for their reader, or can be made to
+ * by `FlowHold`, and are returned as they are. So is a value that is no source.
+ */
+export function attach(source: unknown): Messages {
+  if (isPipelineSource(source)) {
+    if (hasMethod(source, 'arrayBuffer')) return (source as Blob).stream();
+    return typeof source === 'function' ? piped(source) : adapterOf(source, piped);
+  }
+  if (isCollectionIterator(source)) return adapterOf(source, overridable);
+  return isIterableEmitter(source) ? subscribe(source) : (source as Messages);
+}
+
+/** The object to hold and close for a result of {@link attach}: its unread subscription, or else the result itself. */
+export function openPartOf(messages: Messages): Messages {
+  return subscriptions.get(messages)?.unread ?? messages;
+}
+
+/** Offers the subscription of a call that has ended to the next call with the same emitter, if nothing has read it. */
+export function detach(messages: Messages): void {
+  const subscription = subscriptions.get(messages);
+  if (subscription?.unread !== undefined) adapters.set(subscription.emitter, messages);
+}
+
+/** A source that can be read only once gets one adapter, which a retry finds again. */
+function adapterOf<Source extends object>(source: Source, create: (source: Source) => Messages): Messages {
+  const adapter = adapters.get(source) ?? create(source);
+  adapters.set(source, adapter);
+  return adapter;
+}
+
+/** An error of the source destroys the result, and so reaches the reader. */
+function piped(source: object): Readable {
+  return pipeline(source as Readable, new PassThrough({ objectMode: true, highWaterMark: 1 }), () => undefined);
+}
+
+/** Overriding `next` on the iterator of an array, `Map` or `Set` would turn off V8's fast iteration for the whole process. */
+function overridable(iterator: Iterator<unknown>): Messages {
+  return Object.create(iterator, { next: { value: () => iterator.next(), configurable: true } });
+}
+
+/** An emitter such as a `readline` interface does not wait, and its iterator gets only the events that follow its creation. */
+function isIterableEmitter(source: unknown): source is AsyncIterable<unknown> {
+  if (!hasMethod(source, Symbol.asyncIterator) || hasMethod(source, 'next') || isNodeStream(source)) return false;
+  const isEmitter = ['on', 'addEventListener', 'subscribe'].some((name) => hasMethod(source, name));
+  const isLazy = types.isGeneratorFunction((source as AsyncIterable<unknown>)[Symbol.asyncIterator]);
+  return isEmitter && !isLazy && !subscriptions.has(source as object);
+}
+
+/** Returns `emitter` with all its members, but its first iteration has begun now. */
+function subscribe(emitter: AsyncIterable<unknown>): Messages {
+  const detached = adapters.get(emitter);
+  adapters.delete(emitter);
+  if (detached !== undefined && openPartOf(detached) !== detached) return detached;
+  const iterator = emitter[Symbol.asyncIterator]() as AsyncIterableIterator<unknown>;
+  iterator[Symbol.asyncIterator] ??= () => iterator;
+  const subscription: Subscription = { emitter, unread: iterator };
+  override(iterator, 'return', (close) => (value) => {
+    subscription.unread = undefined;
+    return close(value);
+  });
+  const iterate = (): AsyncIterator<unknown> => {
+    const { unread } = subscription;
+    subscription.unread = undefined;
+    return unread ?? emitter[Symbol.asyncIterator]();
+  };
+  const view = viewOf(emitter, (key) => (key === Symbol.asyncIterator ? { [key]: iterate } : emitter)) as Messages;
+  subscriptions.set(view, subscription);
+  return view;
+}
+
+/** Returns an object of the class of `original`, which takes each member from the object that `ownerOf` names. */
+export function viewOf(original: object, ownerOf: (key: PropertyKey) => object): object {
+  return new Proxy(Object.create(original), {
+    get(_target, key): unknown {
+      const owner = ownerOf(key);
+      const member: unknown = Reflect.get(owner, key);
+      return typeof member === 'function' && key !== 'constructor' ? member.bind(owner) : member;
+    },
+  });
+}
+
+interface Subscription {
+  readonly emitter: object;
+  unread: AsyncIterableIterator<unknown> | undefined;
+}
+
+const adapters = new WeakMap<object, Messages>();
+const subscriptions = new WeakMap<object, Subscription>();

@@ -1,0 +1,327 @@
+import { EventEmitter, on, once } from 'node:events';
+import { createInterface } from 'node:readline';
+import { PassThrough, Readable, Stream } from 'node:stream';
+import { setImmediate as nextIteration } from 'node:timers/promises';
+import { expect } from 'chai';
+import { LIMITS } from '../../../src/base/index.js';
+import { createClient } from '../../../src/http/browser/index.js';
+import {
+  bidiStream,
+  clientStream,
+  defineService,
+  implement,
+  RpcError,
+  reopenable,
+  serverStream,
+} from '../../../src/index.js';
+import { type ClientInterceptor, type ServerInterceptor, serviceClient } from '../../../src/rpc/index.js';
+import { errorOf } from '../cluster/support.js';
+import { collect, failureOf, Gate, MemoryWorld } from '../rpc/world.js';
+
+type Input = AsyncIterable<unknown> | Iterable<unknown>;
+
+const Files = defineService('files', {
+  store: clientStream<unknown, string>(),
+  echo: bidiStream<unknown, string>(),
+  load: serverStream<string, unknown>(),
+});
+const BRIEFLY = { waitForReady: true, timeoutMs: 10 };
+const ignore = () => undefined;
+const letters = () => Readable.from(['a', 'b', 'c'], { objectMode: false });
+const watched = () => letters().on('data', ignore);
+const lines = () => createInterface(Readable.from(['a\nb', '\nc\n']));
+const textOf = (chunks: unknown[]) => chunks.map((chunk) => Buffer.from(chunk as string).toString()).join('');
+
+async function* wrapped(input: unknown) {
+  yield* input as Input;
+}
+
+function emitLetters<Emitter extends EventEmitter>(emitter: Emitter): Emitter {
+  process.nextTick(() => {
+    for (const letter of 'abc') emitter.emit('data', letter);
+    emitter.emit('end');
+  });
+  return emitter;
+}
+
+class Feed extends EventEmitter {
+  [Symbol.asyncIterator]() {
+    const buffer = new PassThrough();
+    this.on('data', (letter) => buffer.write(letter)).on('end', () => buffer.end());
+    const iterator = buffer[Symbol.asyncIterator]();
+    return { next: () => iterator.next() };
+  }
+}
+
+/** Each produces `abc`. Most do not wait for a reader. */
+const EAGER_SOURCES: Record<string, () => unknown> = {
+  'a stream with a listener': watched,
+  'a resumed stream': () => letters().resume(),
+  'a readline interface': lines,
+  'an iterable emitter': () => emitLetters(new Feed()),
+  'a legacy stream': () => emitLetters(Object.assign(new Stream(), { readable: true })),
+  'a composed stream': () => watched().compose(wrapped),
+  'a reopenable stream with a listener': () => reopenable(async () => watched()),
+  'a generator function': () => () => wrapped(watched()),
+  'a Blob': () => new Blob(['abc']),
+  'a TransformStream'() {
+    const transform = new TransformStream();
+    void new Blob(['abc']).stream().pipeTo(transform.writable);
+    return transform;
+  },
+};
+
+const ONE_SHOT_SOURCES: Record<string, () => Input> = {
+  'an async generator': () => wrapped('abc'),
+  *'a generator'() {
+    yield* 'abc';
+  },
+  'an array iterator': () => [...'abc'].values(),
+  'a Node.js stream': () => Readable.from([...'abc']),
+  'a web stream': () => new Blob([...'abc']).stream(),
+  'the iterator of a web stream': () => new Blob([...'abc']).stream().values(),
+  'a readline interface': lines,
+  'an iterable around a generator'() {
+    const generator = wrapped('abc');
+    return { [Symbol.asyncIterator]: () => wrapped(generator) };
+  },
+};
+
+const slow: ClientInterceptor = (next) => (request) => nextIteration().then(() => next(request));
+const wrap: ClientInterceptor = (next) => (request) => next({ ...request, input: wrapped(request.input) });
+const retry: ClientInterceptor = (next) => (request) => Promise.resolve(next(request)).catch(() => next(request));
+const wrapAndRetry: ClientInterceptor = (next) => retry(wrap(next));
+
+describe('the whole input', () => {
+  let world: MemoryWorld;
+  /** The number of messages after which the next handler fails. */
+  let failAfter: number | undefined;
+  beforeEach(() => {
+    world = new MemoryWorld();
+    failAfter = undefined;
+  });
+  afterEach(() => world.close());
+
+  const connect = (...interceptors: ClientInterceptor[]) => serviceClient(Files, world.channel({ interceptors }));
+  const outcomeOf = (call: Promise<unknown>) => world.run(call.catch(({ reason }: RpcError) => reason));
+
+  async function store(input: AsyncIterable<unknown>) {
+    const count = failAfter;
+    failAfter = undefined;
+    const chunks = await collect(input, count);
+    if (count !== undefined) throw new RpcError('INTERNAL', 'the disk has failed');
+    return textOf(chunks);
+  }
+
+  function serve(...interceptors: ServerInterceptor[]) {
+    async function* echo(input: AsyncIterable<unknown>) {
+      yield await store(input);
+    }
+    world.serve(implement(Files, { store, echo, load: (name) => EAGER_SOURCES[name]!() as Input }), { interceptors });
+  }
+
+  for (const [name, open] of Object.entries(EAGER_SOURCES)) {
+    it(`arrives from ${name}, although the call waits`, async () => {
+      serve();
+      for (const files of [connect(), connect(slow), connect(slow, wrap, slow)]) {
+        const [stored, echoed] = [files.store(open() as Input), files.echo(open() as Input)];
+        await nextIteration();
+        expect(await world.run(Promise.all([stored, collect(echoed)]))).to.deep.equal(['abc', ['abc']]);
+      }
+    });
+
+    it(`arrives from ${name} in the retry of a call that has not read it`, async () => {
+      const input = open() as Input;
+      await errorOf(world.run(connect(slow).store(input, BRIEFLY)));
+      await nextIteration();
+      await world.pass(1_000);
+      serve();
+      expect(await world.run(connect().store(input))).to.equal('abc');
+    });
+
+    it(`arrives from ${name} that a handler returns to a slow interceptor`, async () => {
+      serve((next) => (input, context) => nextIteration(next(input, context)));
+      expect(textOf(await world.run(collect(connect().load(name))))).to.equal('abc');
+    });
+  }
+
+  it('arrives, and also reaches a listener and a pipe that are added after the call', async () => {
+    serve();
+    for (const files of [connect(), connect(slow)]) {
+      const [input, seen] = [letters(), [] as unknown[]];
+      const stored = files.store(input);
+      const copy = collect(input.on('data', (chunk) => seen.push(chunk)).pipe(new PassThrough()));
+      await nextIteration();
+      expect([await world.run(stored), textOf(seen), textOf(await copy)]).to.deep.equal(['abc', 'abc', 'abc']);
+    }
+  });
+
+  const READERS: Record<string, (input: Readable) => unknown> = {
+    'pipes it': (input) => input.pipe(new PassThrough()),
+    'converts it to a web stream': (input) => Readable.toWeb(input),
+    async 'collects it with a listener'(input) {
+      const chunks: unknown[] = [];
+      await once(
+        input.on('data', (chunk) => chunks.push(chunk)),
+        'end',
+      );
+      return chunks;
+    },
+    'peeks at it': (input) =>
+      new Promise((resolve) =>
+        input.once('data', (chunk) => {
+          input.pause().unshift(chunk);
+          resolve(input);
+        }),
+      ),
+  };
+  for (const [action, read] of Object.entries(READERS)) {
+    it(`arrives through an interceptor that ${action}`, async () => {
+      serve();
+      const reading: ClientInterceptor = (next) => async (request) =>
+        next({ ...request, input: await read(request.input as Readable) });
+      for (const files of [connect(reading), connect((next) => slow(reading(next)))]) {
+        for (const open of [letters, watched]) expect(await world.run(files.store(open()))).to.equal('abc');
+      }
+    });
+  }
+
+  it('is rejected if an interceptor lets it flow before it passes it on', async () => {
+    serve();
+    const counting: ClientInterceptor = (next) => (request) => {
+      (request.input as Readable).on('data', ignore);
+      return next(request);
+    };
+    expect(await outcomeOf(connect(counting, slow).store(letters()))).to.equal('abc');
+    expect(await outcomeOf(connect((next) => counting(slow(next))).store(letters()))).to.equal('INPUT_INVALID');
+  });
+
+  it('reaches its other pipe as soon as the call has failed, and a retry is then rejected', async () => {
+    const input = letters();
+    const copy = collect(input.pipe(new PassThrough()));
+    await errorOf(world.run(connect().store(input, BRIEFLY)));
+    expect(textOf(await copy)).to.equal('abc');
+    serve();
+    expect(await outcomeOf(connect().store(input))).to.equal('INPUT_INVALID');
+  });
+
+  it('reaches its listener if no retry comes', async () => {
+    const seen: unknown[] = [];
+    const input = letters().on('data', (chunk) => seen.push(chunk));
+    await errorOf(world.run(connect().store(input, BRIEFLY)));
+    await nextIteration();
+    await Promise.all([once(input, 'close'), world.pass(LIMITS.unreadInputGraceMs)]);
+    expect(textOf(seen)).to.equal('abc');
+  });
+
+  it('of an emitter reaches each of two calls', async () => {
+    serve();
+    const [feed, files] = [emitLetters(new Feed()), connect(slow)];
+    expect(await world.run(Promise.all([files.store(feed), files.store(feed)]))).to.deep.equal(['abc', 'abc']);
+  });
+
+  it('of a byte stream is not divided between calls, nor sent again as an empty one', async () => {
+    serve();
+    const [shared, sent, files] = [letters(), letters(), connect()];
+    const outcomes = await world.run(Promise.allSettled([files.store(shared), files.store(shared)]));
+    for (const outcome of outcomes) if (outcome.status === 'fulfilled') expect(outcome.value).to.equal('abc');
+    expect([await outcomeOf(files.store(sent)), await outcomeOf(files.store(sent))]).to.deep.equal([
+      'abc',
+      'INPUT_INVALID',
+    ]);
+  });
+
+  it('of a generator may be divided between calls', async () => {
+    serve();
+    const [work, files] = [wrapped('abc'), connect()];
+    const parts = await world.run(Promise.all([files.store(work), files.store(work)]));
+    expect([...parts.join('')]).to.have.members([...'abc']);
+  });
+
+  describe('is not replaced by its rest in a retry', () => {
+    for (const [name, open] of Object.entries(ONE_SHOT_SOURCES)) {
+      it(`with ${name}`, async () => {
+        serve();
+        for (const count of [1, 9]) {
+          for (const files of [connect(), connect(wrap)]) {
+            for (const call of [files.store, (input: Input) => collect(files.echo(input))]) {
+              const input = open();
+              failAfter = count;
+              await errorOf(world.run<unknown>(call(input)));
+              expect(await outcomeOf(call(input))).to.equal('INPUT_INVALID');
+            }
+          }
+          for (const files of [
+            connect(retry),
+            connect(retry, wrap),
+            connect(wrap, retry, wrap),
+            connect(wrapAndRetry),
+          ]) {
+            failAfter = count;
+            expect(await outcomeOf(files.store(open()))).to.equal('INPUT_INVALID');
+          }
+        }
+      });
+    }
+
+    it('with the iterator of events.on', async () => {
+      serve();
+      const [input, files] = [on(emitLetters(new EventEmitter()), 'data'), connect()];
+      failAfter = 1;
+      await errorOf(world.run(files.store(input)));
+      expect(await outcomeOf(files.store(input))).to.equal('INPUT_INVALID');
+    });
+
+    it("with a generator for which an interceptor's first wrapper is still waiting", async () => {
+      serve();
+      const resumed = new Gate();
+      async function* input() {
+        yield 'a';
+        await resumed.promise;
+        yield* 'bcdefg';
+      }
+      failAfter = 1;
+      const stored = connect(wrapAndRetry).store(input());
+      await world.pass(1_000);
+      resumed.open();
+      expect(await outcomeOf(stored)).to.equal('INPUT_INVALID');
+    });
+
+    it('by the browser client', async () => {
+      const files = createClient({
+        url: 'http://localhost',
+        fetch: () => Promise.reject(new Error('offline')),
+      }).service(Files);
+      for (const input of [wrapped('abc'), new Blob(['abc']).stream(), letters()]) {
+        expect(await failureOf(files.store(input))).to.include({ reason: 'CONNECTION_LOST' });
+        expect(await failureOf(files.store(input))).to.include({ reason: 'INPUT_INVALID' });
+      }
+    });
+  });
+
+  it('is sent again if it starts again, or was empty', async () => {
+    serve();
+    for (const files of [connect(retry), connect(retry, wrap), connect(wrapAndRetry)]) {
+      let rest = ''[Symbol.iterator]();
+      const rewinding = {
+        next: () => rest.next(),
+        [Symbol.iterator]() {
+          rest = 'abc'[Symbol.iterator]();
+          return this;
+        },
+      };
+      const outcomes: unknown[] = [];
+      for (const input of [
+        [...'abc'],
+        { [Symbol.asyncIterator]: () => wrapped('abc') },
+        rewinding,
+        wrapped(''),
+        new Blob([]).stream(),
+      ]) {
+        failAfter = 9;
+        outcomes.push(await outcomeOf(files.store(input)));
+      }
+      expect(outcomes).to.deep.equal(['abc', 'abc', 'abc', '', '']);
+    }
+  });
+});
