@@ -17,6 +17,7 @@ import type { MethodKind } from '../service.js';
 import { hasRequest } from '../stream-input.js';
 import { isTypedArray, setOwn } from '../wire/marks.js';
 import { CALL_OPTIONS } from './call-options.js';
+import { abortable } from './interceptor-abort.js';
 import { errorForCaller, failedStream, ownStream } from './owned-stream.js';
 import type { CallerLifetime } from './retry-wait.js';
 
@@ -35,7 +36,7 @@ export function capturingChain<Options extends CallOptions>(
   const layers = interceptors.map((interceptor) => owningInput(caller, interceptor));
   const intercept = withPreparedInput(
     (method, input) => copyInput(method.definition.kind, input),
-    withOperationErrors(chainClient(layers, innermost)),
+    withOperationErrors(abortable(caller.clock, layers, innermost)),
   );
   return (request) => ownStream(caller, request, intercept, true);
 }

@@ -1,0 +1,130 @@
+import { getEventListeners } from 'node:events';
+import { expect } from 'chai';
+import { bidiStream, clientStream, defineService, implement, serverStream, unary } from '../../../src/index.js';
+import { type CallOptions, type ClientInterceptor, serviceClient } from '../../../src/rpc/index.js';
+import { errorOf } from '../cluster/support.js';
+import { collect, Gate, MemoryWorld } from './world.js';
+
+const Shop = defineService('shop', {
+  pay: unary<string, number>(),
+  list: serverStream<string, number>(),
+  add: clientStream<number, number[]>(),
+  echo: bidiStream<number, number>(),
+});
+
+async function* numbers() {
+  yield* [1, 2];
+}
+
+describe('an abort during a client interceptor', () => {
+  let world: MemoryWorld;
+  let token: Gate;
+  let starts: number;
+  beforeEach(() => {
+    world = new MemoryWorld();
+    token = new Gate();
+    starts = 0;
+    const service = implement(Shop, {
+      pay: (pace) => (pace === 'never' ? new Promise<number>(() => undefined) : 1),
+      list: numbers,
+      add: (inputs) => collect(inputs),
+      echo: (inputs) => inputs,
+    });
+    world.serve(service, {
+      interceptors: [
+        (next) => (input, context) => {
+          starts += 1;
+          return next(input, context);
+        },
+      ],
+    });
+  });
+  afterEach(() => world.close());
+
+  const connect = (...interceptors: ClientInterceptor[]) => serviceClient(Shop, world.channel({ interceptors }));
+  const withToken: ClientInterceptor = (next) => (request) => token.promise.then(() => next(request));
+
+  async function aborted<Result>(call: (options: CallOptions) => Promise<Result>): Promise<Result> {
+    const controller = new AbortController();
+    const result = call({ signal: controller.signal });
+    await world.pass(100);
+    controller.abort();
+    return await world.run(result);
+  }
+
+  const CALLS: Record<string, (shop: ReturnType<typeof connect>, options: CallOptions) => Promise<unknown>> = {
+    'a unary call': (shop, options) => shop.pay('', options),
+    'a server stream': (shop, options) => collect(shop.list('', options)),
+    'a client stream': (shop, options) => shop.add(numbers(), options),
+    'a bidirectional stream': (shop, options) => collect(shop.echo(numbers(), options)),
+  };
+  for (const [kind, call] of Object.entries(CALLS)) {
+    it(`ends ${kind}, whose handler never starts`, async () => {
+      const shop = connect(withToken);
+      expect((await errorOf(aborted((options) => call(shop, options)))).reason).to.equal('CANCELLED_BY_CALLER');
+      expect((await errorOf(world.run(call(shop, { signal: AbortSignal.abort() })))).code).to.equal('CANCELLED');
+      token.open();
+      await world.pass(1_000);
+      expect(starts).to.equal(0);
+    });
+
+    it(`is no longer awaited when ${kind} has ended`, async () => {
+      const { signal } = new AbortController();
+      token.open();
+      await world.run(call(connect(withToken), { signal }));
+      expect(getEventListeners(signal, 'abort')).to.have.length(0);
+    });
+  }
+
+  it('ends a call whose handler has run, and does not deny that', async () => {
+    const shop = connect(
+      (next) => (request) => Promise.resolve(next({ ...request, options: {} })).then(() => token.promise),
+    );
+    expect(await errorOf(aborted((options) => shop.pay('', options)))).to.include({
+      code: 'CANCELLED',
+      maybeExecuted: true,
+    });
+  });
+
+  it('ends a stream between two replies, and closes the interceptor when it continues', async () => {
+    const closed = new Gate();
+    const shop = connect(
+      (next) =>
+        async function* (request) {
+          try {
+            for await (const reply of next(request) as AsyncIterable<number>)
+              yield reply === 1 ? reply : await token.promise;
+          } finally {
+            closed.open();
+          }
+        },
+    );
+    expect((await errorOf(aborted((options) => collect(shop.list('', options))))).code).to.equal('CANCELLED');
+    token.open();
+    await world.run(closed.promise);
+  });
+
+  it('leaves the outcome to an interceptor that receives it from next', async () => {
+    const shop = connect(
+      (next) => (request) => Promise.resolve(next(request)).catch(() => token.promise.then(() => 7)),
+    );
+    world.clock.setTimer(1_000, () => token.open());
+    expect(await aborted((options) => shop.pay('never', options))).to.equal(7);
+  });
+
+  it('does not let the interceptor take a part of the input of a retry', async () => {
+    const collecting: ClientInterceptor = (next) => async (request) =>
+      next({ ...request, input: await collect(request.input as AsyncIterable<number>) });
+    for (const [inner, expected] of [
+      [(next) => next, [1, 2]],
+      [collecting, 'INPUT_INVALID'],
+    ] as [ClientInterceptor, unknown][]) {
+      token = new Gate();
+      const [shop, input] = [connect((next) => withToken(inner(next))), numbers()];
+      await errorOf(aborted((options) => shop.add(input, options)));
+      const retried = shop.add(input).catch(({ reason }) => reason);
+      token.open();
+      expect(await world.run(retried)).to.deep.equal(expected);
+    }
+  });
+});
