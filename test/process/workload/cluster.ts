@@ -10,7 +10,7 @@ import { Sandbox, type Started, until } from '../cli/flotilla.js';
 import { PATIENT_CLIENT_TIMEOUTS, PATIENT_TIMEOUTS } from '../cli/timeouts.js';
 import type { Progress } from './call-side.js';
 
-/** A director and workers in child processes, and a client in this one. Only their timeouts differ from the defaults. */
+/** A director and workers in child processes, and clients in this one. Only their timeouts differ from the defaults. */
 export class WorkloadCluster {
   /** The latest report of each call's handler, by the call's id. */
   readonly handlers = new Map<string, Progress>();
@@ -29,8 +29,9 @@ export class WorkloadCluster {
   private readonly sandbox: Sandbox;
   private readonly options: Options;
   private readonly stopObserving = observeConnections(this);
+  private readonly clients: ClusterClient[] = [];
   private directors = '';
-  private client: ClusterClient | undefined;
+  private clientOptions: Partial<ClusterClientOptions> = {};
 
   /**
    * @param options for all nodes
@@ -43,6 +44,11 @@ export class WorkloadCluster {
     this.certificates = join(this.sandbox.dir, 'certs');
   }
 
+  /** A temporary directory, which is removed with the cluster. */
+  get dir(): string {
+    return this.sandbox.dir;
+  }
+
   /** Starts the director, one worker and the client. */
   async start(clientOptions: Partial<ClusterClientOptions> = {}): Promise<ClusterClient> {
     const { sandbox } = this;
@@ -51,21 +57,30 @@ export class WorkloadCluster {
     const director = sandbox.start(['director', '--id', 'd1', ...NODE_FLAGS]);
     this.nodes.set('d1', director);
     this.directors = (await director.sees(/ready .*address=(\S+)\s/))[1]!;
+    this.clientOptions = clientOptions;
+    const client = await this.addClient();
+    await this.addWorker();
+    return client;
+  }
+
+  /** Connects a client, which is closed with the cluster. `overrides` replace the options that `start` was given. */
+  async addClient(overrides: Partial<ClusterClientOptions> = {}): Promise<ClusterClient> {
     const log = (fields: object, message: string) => {
       const lines = /\bejected\b/.test(message) ? this.faults : this.clientLog;
       lines.push(`${message} ${JSON.stringify(fields)}`);
     };
-    this.client = await ClusterClient.connect({
+    const client = await ClusterClient.connect({
       ...this.connectOptions(),
       tls: await ensureNodeCertificate({ dir: this.certificates, role: 'client', id: CLIENT_ID }),
       logger: { ...silentLogger, warn: log, error: log },
-      ...clientOptions,
+      ...this.clientOptions,
+      ...overrides,
     });
-    await this.addWorker();
-    return this.client;
+    this.clients.push(client);
+    return client;
   }
 
-  /** Starts a worker, and waits until the client lists it. */
+  /** Starts a worker, and waits until the clients list it. */
   async addWorker(): Promise<void> {
     const id = `w${this.workers.length + 1}`;
     const flags = ['--id', id, '--join', this.directors, '--service', HANDLERS, '--drain-timeout', '180000'];
@@ -82,7 +97,7 @@ export class WorkloadCluster {
       if (code !== 0) this.faults.push(`${id} has exited with ${code ?? worker.child.signalCode}`);
     });
     await worker.sees(/flotilla: ready/);
-    await until(() => this.client!.workers().some((record) => record.id === id));
+    await until(() => this.clients.every((client) => client.workers().some((record) => record.id === id)));
   }
 
   /** Starts a rotation, as the operator. */
@@ -109,7 +124,7 @@ export class WorkloadCluster {
 
   async close(): Promise<void> {
     this.stopObserving();
-    await this.client?.close();
+    await Promise.all(this.clients.map((client) => client.close()));
     // A drain would wait for the stuck calls of a failed run.
     await Promise.all(this.workers.map((worker) => worker.signal('SIGKILL')));
     await this.sandbox.clean();

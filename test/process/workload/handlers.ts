@@ -3,21 +3,25 @@
  * Each line of stdin is the id of a call to resume. Each line of stdout that begins with `[` lists ids with their `Progress`.
  */
 import { createInterface } from 'node:readline';
-import { type CallContext, implement } from '../../../src/index.js';
+import { type CallContext, type Handlers, implement } from '../../../src/index.js';
 import { CallSide, type Progress } from './call-side.js';
 import type { CallPlan } from './plan.js';
-import { Identity, Transfers } from './service.js';
+import { Identity, LimitedTransfers, Transfers } from './service.js';
+import type { Source } from './sources.js';
 
 export { work } from '../soak/handlers.js';
 
 export const identity = implement(Identity, { callerExpiry: (_input, { peer }) => peer.notAfterMs });
 
-export const transfers = implement(Transfers, {
+const handlers: Handlers<typeof Transfers.methods> = {
   unary: (request, context) => replyOnce([request], context),
   clientStream: replyOnce,
   serverStream: (request, context) => replyWithStream([request], context),
   bidiStream: replyWithStream,
-});
+};
+
+export const transfers = implement(Transfers, handlers);
+export const limitedTransfers = implement(LimitedTransfers, handlers);
 
 type Requests = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
@@ -31,8 +35,28 @@ async function replyOnce(requests: Requests, context: CallContext): Promise<Uint
   }
 }
 
+function replyWithStream(requests: Requests, context: CallContext): AsyncIterable<Uint8Array> {
+  if (planOf(context).reply.source === undefined) return generateReplies(requests, context);
+  return replyWithSource(context) as AsyncIterable<Uint8Array>;
+}
+
+/** Returns the source itself, or a promise of it. The call ends with the source, so the requests are not read. */
+function replyWithSource(context: CallContext): object {
+  const side = begin(context);
+  const open = (source: Source): object => {
+    queueMicrotask(() => {
+      source.afterCall?.();
+      void side.checkObserver().then(() => side.end());
+    });
+    return source.open();
+  };
+  // The worker runs in the cluster's temporary directory.
+  const prepared = side.prepareSource(process.cwd());
+  return prepared instanceof Promise ? prepared.then(open) : open(prepared);
+}
+
 /** Reads and writes concurrently, so that neither direction waits for the other. */
-async function* replyWithStream(requests: Requests, context: CallContext): AsyncGenerator<Uint8Array> {
+async function* generateReplies(requests: Requests, context: CallContext): AsyncGenerator<Uint8Array> {
   const side = begin(context);
   const reading = side.read(requests);
   // A cancellation ends this generator before it awaits the reader.
@@ -45,12 +69,16 @@ async function* replyWithStream(requests: Requests, context: CallContext): Async
   }
 }
 
-function begin({ headers, signal }: CallContext): CallSide {
-  const plan = JSON.parse(String(headers.plan)) as CallPlan;
+function planOf({ headers }: CallContext): CallPlan {
+  return JSON.parse(String(headers.plan)) as CallPlan;
+}
+
+function begin(context: CallContext): CallSide {
+  const plan = planOf(context);
   const resumed = new Promise<void>((resolve) => {
     if (plan.request.pauseAfter === undefined) return;
     resumers.set(plan.id, resolve);
-    signal.addEventListener('abort', () => resolve());
+    context.signal.addEventListener('abort', () => resolve());
   });
   const side = new CallSide(plan, 'handler', { resumed, onProgress: (progress) => unreported.set(plan.id, progress) });
   unreported.set(plan.id, side.progress);

@@ -4,7 +4,8 @@ import { type ClusterCallOptions, type ClusterClient, RpcError } from '../../../
 import { CallSide, type Progress } from './call-side.js';
 import type { WorkloadCluster } from './cluster.js';
 import { type CallPlan, pauses } from './plan.js';
-import { Transfers } from './service.js';
+import { LimitedTransfers, Transfers } from './service.js';
+import type { Source } from './sources.js';
 
 /** Makes the call of one plan, and tracks both of its sides. */
 export class PlannedCall {
@@ -15,6 +16,7 @@ export class PlannedCall {
   private readonly cancellation = new AbortController();
   private readonly resumed = deferred<void>();
   private side: CallSide;
+  private source: Source | undefined;
   private error: string | undefined;
 
   constructor(plan: CallPlan, cluster: WorkloadCluster) {
@@ -51,17 +53,25 @@ export class PlannedCall {
     return caller.state === 'ended' && (handler === undefined ? this.isCancelled : handler.state === 'ended');
   }
 
+  /** Prepares the input of the next attempt. After this, `run` makes the call synchronously. */
+  async prepare(): Promise<Source> {
+    this.source = await this.side.prepareSource(this.cluster.dir);
+    return this.source;
+  }
+
   /** Never rejects. A node at its memory limit may reject single calls, so this retries them, as an application would. */
   async run(client: ClusterClient, options?: ClusterCallOptions): Promise<void> {
     for (;;) {
       try {
         await this.attempt(client, options);
+        await this.side.checkObserver();
       } catch (error) {
         if (!(error instanceof RpcError)) this.error = String(error);
         else if (error.reason === 'OVERLOADED' && this.caller.received === 0) {
           this.rejections.push(error.message);
           await sleep(Math.max(error.retryAfterMs ?? 0, Math.min(100 * this.rejections.length, 1_000)));
           this.side = this.newSide();
+          this.source = undefined;
           continue;
         } else if (!this.isCancelled || error.code !== 'CANCELLED') this.error = `${error.reason}: ${error.message}`;
       }
@@ -83,7 +93,7 @@ export class PlannedCall {
 
   private async attempt(client: ClusterClient, given?: ClusterCallOptions): Promise<void> {
     const { plan, side } = this;
-    const methods = client.service(Transfers);
+    const methods = client.service(plan.isLimited === true ? LimitedTransfers : Transfers);
     const options = { ...given, headers: { plan: JSON.stringify(plan) }, signal: this.cancellation.signal };
     switch (plan.kind) {
       case 'unary':
@@ -91,9 +101,12 @@ export class PlannedCall {
       case 'serverStream':
         return await side.read(methods.serverStream(side.nextMessage(), options));
       case 'clientStream':
-        return await side.read([await methods.clientStream(side.produce(), options)]);
-      case 'bidiStream':
-        return await side.read(methods.bidiStream(side.produce(), options));
+      case 'bidiStream': {
+        const source = this.source ?? (await this.prepare());
+        const result = methods[plan.kind](source.open() as AsyncIterable<Uint8Array>, options);
+        source.afterCall?.();
+        return await side.read(Symbol.asyncIterator in result ? result : [await result]);
+      }
     }
   }
 

@@ -1,5 +1,5 @@
 import type { Progress } from './call-side.js';
-import { type Flow, KiB, MiB, pauses } from './plan.js';
+import { type Flow, KiB, MiB, pauses, sizeBytes } from './plan.js';
 import type { PlannedCall } from './planned-call.js';
 
 /** Groups calls by their kind and fault, and shows how far the first few of each group have come. */
@@ -38,6 +38,9 @@ function describeCall({ plan, caller, handler, isCancelled }: PlannedCall): stri
 }
 
 function describeFlow(flow: Flow, producer: Progress | undefined, reader: Progress | undefined): string {
+  if (flow.source !== undefined) {
+    return `${formatBytes(sizeBytes(flow))} from ${flow.source} (${reader?.received ?? 0} messages read)`;
+  }
   const pace = `${flow.readDelayMs === undefined ? '' : ', slow'}${pauses(flow) ? `, pause after ${flow.pauseAfter}` : ''}`;
   return `${flow.messages} x ${formatBytes(flow.messageBytes)} (${producer?.sent ?? 0} sent, ${reader?.received ?? 0} read${pace})`;
 }

@@ -1,6 +1,7 @@
 /** Generates rounds. The seed varies sizes, readers and order, but each kind of call and reader is always present. */
 import type { Prng } from '../../../src/base/index.js';
 import {
+  CALL_STATES,
   type CallPlan,
   DIRECTIONS,
   type Direction,
@@ -11,6 +12,7 @@ import {
   type Round,
   sizeBytes,
 } from './plan.js';
+import { SOURCES, type SourceKind } from './sources.js';
 
 type Call = Omit<CallPlan, 'id'>;
 
@@ -83,9 +85,39 @@ export function lastingRound(random: Prng, durationMs: number): Round {
   return { calls: named('lasting', random.shuffle([...lasting, ...ordinary])) };
 }
 
+/** One round for each call state, with every kind of source. */
+export function sourceRounds(random: Prng): Round[] {
+  return CALL_STATES.map((state) => {
+    const calls = (Object.keys(SOURCES) as SourceKind[])
+      .flatMap((source) => sourceCalls(random, source))
+      .map((call) => ({ ...call, isLimited: state === 'queued' }));
+    return { calls: named(state, random.shuffle(calls)), state };
+  });
+}
+
+/** Calls that occupy the slot of each limited streaming method until they are cancelled. */
+export function slotHolders(): CallPlan[] {
+  const upload = streamCall('request', { ...single(0), pauseAfter: 0 });
+  const uploads = named('holder', [upload, { ...upload, kind: 'bidiStream' }]);
+  return [...uploads, liveFeed('holder-feed')].map((plan) => ({ ...plan, isLimited: true }));
+}
+
 /** A subscription to small messages, which lasts until it is cancelled. */
 export function liveFeed(id: string): CallPlan {
   return { id, ...streamCall('reply', { messages: 1e9, messageBytes: 100, produceDelayMs: 20 }) };
+}
+
+/** A small source fits in a stream's buffer, so it can end while its call waits. A large one meets backpressure. */
+function sourceCalls(random: Prng, source: SourceKind): Call[] {
+  const small = { source, messages: between(random, 1, 8), messageBytes: between(random, 1, KiB) };
+  const large = { source, ...chunks(random, between(random, 200 * KiB, 400 * KiB)) };
+  return random
+    .shuffle([small, large])
+    .flatMap((flow, index): Call[] => [
+      streamCall('request', flow),
+      { ...streamCall('request', flow), kind: 'bidiStream' },
+      { ...streamCall('reply', flow), kind: index === 0 ? 'serverStream' : 'bidiStream' },
+    ]);
 }
 
 /** Streams that exceed a stream's window and buffers. To keep the run short, 3 are resumed, and the others cancelled. */

@@ -2,8 +2,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Prng } from '../../../src/base/index.js';
 import type { ClusterCallOptions, ClusterClient, ClusterClientOptions, Options } from '../../../src/index.js';
 import { expectExit } from '../cli/exit.js';
+import { type CallDriver, START_IN_STATE } from './call-states.js';
 import { WorkloadCluster } from './cluster.js';
-import { type CallPlan, pauses, type Round } from './plan.js';
+import { type CallPlan, type CallState, pauses, type Round } from './plan.js';
 import { PlannedCall } from './planned-call.js';
 import { describeBuffers, describeCalls } from './report.js';
 import { liveFeed } from './rounds.js';
@@ -52,11 +53,14 @@ export class Workload {
     this.scenario = scenario;
   }
 
+  async play(round: Round): Promise<void> {
+    if (round.state === undefined) await this.playWithPauses(round);
+    else await this.playInState(round.state, round.calls);
+  }
+
   /** Readers stay paused until all other calls have ended, so a call that depends on them stalls on any machine. */
-  async play({ calls, drains = false }: Round): Promise<void> {
-    this.rounds += 1;
-    this.calls = [];
-    this.cluster.handlers.clear();
+  private async playWithPauses({ calls, drains = false }: Round): Promise<void> {
+    this.beginRound();
     const feed = this.start(liveFeed('feed'));
     await this.expectMessages(feed);
 
@@ -96,10 +100,50 @@ export class Workload {
     this.trace(`${this.calls.filter((call) => call.rejections.length > 0).length} calls were retried after OVERLOADED`);
   }
 
+  /** A late packet or a keep-alive makes a ping needless, so a round that succeeds without reaching its state is played again. */
+  private async playInState(state: CallState, plans: readonly CallPlan[]): Promise<void> {
+    const driver: CallDriver = {
+      connect: this.cluster.addClient.bind(this.cluster),
+      prepare: this.prepare.bind(this),
+      run: this.run.bind(this),
+      waitFor: this.waitFor.bind(this),
+    };
+    for (let attempt = 1; ; attempt += 1) {
+      this.beginRound();
+      const reached = await START_IN_STATE[state](await this.prepare(plans), driver);
+      const summary = `${reached} of ${plans.length} calls were ${state}`;
+      this.trace(summary);
+      await this.waitFor(`the ${state} calls`, this.calls);
+      if (reached === plans.length) return;
+      if (attempt === STATE_ATTEMPTS_MAX) this.fail(summary, []);
+    }
+  }
+
+  private beginRound(): void {
+    this.rounds += 1;
+    this.calls = [];
+    this.cluster.handlers.clear();
+  }
+
   private start(plan: CallPlan): PlannedCall {
+    const call = this.add(plan);
+    this.run([call], this.client);
+    return call;
+  }
+
+  private async prepare(plans: readonly CallPlan[]): Promise<PlannedCall[]> {
+    const calls = plans.map((plan) => this.add(plan));
+    await Promise.all(calls.map((call) => call.prepare()));
+    return calls;
+  }
+
+  private run(calls: readonly PlannedCall[], client: ClusterClient): void {
+    for (const call of calls) void call.run(client, this.scenario.callOptions?.(call.plan));
+  }
+
+  private add(plan: CallPlan): PlannedCall {
     const call = new PlannedCall({ ...plan, id: `${this.rounds}/${plan.id}` }, this.cluster);
     this.calls.push(call);
-    void call.run(this.client, this.scenario.callOptions?.(plan));
     return call;
   }
 
@@ -167,5 +211,6 @@ export class Workload {
   }
 }
 
+const STATE_ATTEMPTS_MAX = 3;
 const POLL_MS = 25;
 const STALL_MS = Number(process.env.STALL_MS ?? 30_000);

@@ -8,5 +8,13 @@ export const Transfers = defineService('transfers', {
   bidiStream: bidiStream<Uint8Array, Uint8Array>(),
 });
 
+/** The same methods with one slot each. */
+export const LimitedTransfers = defineService('limitedTransfers', {
+  unary: unary<Uint8Array, Uint8Array>({ concurrency: 1 }),
+  serverStream: serverStream<Uint8Array, Uint8Array>({ concurrency: 1 }),
+  clientStream: clientStream<Uint8Array, Uint8Array>({ concurrency: 1 }),
+  bidiStream: bidiStream<Uint8Array, Uint8Array>({ concurrency: 1 }),
+});
+
 /** `callerExpiry` returns the Unix time at which the certificate of the caller's connection expires. */
 export const Identity = defineService('identity', { callerExpiry: unary<void, number>() });

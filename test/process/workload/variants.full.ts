@@ -2,7 +2,7 @@ import type { Options } from '../../../src/index.js';
 import { sample } from '../../support/sample.js';
 import { runWithShortLifetimes } from './lifetimes/run-with-short-lifetimes.js';
 import { DIRECTIONS } from './plan.js';
-import { drainRound, fastStreamsRound, largeUnaryRound, mixedRound, pausedRound } from './rounds.js';
+import { drainRound, fastStreamsRound, largeUnaryRound, mixedRound, pausedRound, sourceRounds } from './rounds.js';
 import { runWorkload, SEED } from './run-workload.js';
 
 /** QUIC is the default, with the engine of the test runner's `--engine`. */
@@ -31,6 +31,12 @@ for (const [transport, transportOptions] of Object.entries(TRANSPORTS)) {
         await runWithShortLifetimes({ options, renews });
       });
     }
+  });
+
+  describe(`a workload over ${transport} with common sources (SEED=${SEED})`, () => {
+    it('delivers every kind of source completely on cold, idle, queued and intercepted calls', async () => {
+      await runWorkload({ options: transportOptions, rounds: sourceRounds });
+    });
   });
 
   const stressed = sample(Object.keys(NETWORKS));
