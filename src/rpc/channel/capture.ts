@@ -17,7 +17,7 @@ import type { MethodKind } from '../service.js';
 import { hasRequest } from '../stream-input.js';
 import { isTypedArray, setOwn } from '../wire/marks.js';
 import { CALL_OPTIONS } from './call-options.js';
-import { abortable } from './interceptor-abort.js';
+import { interceptorLayer } from './interceptor-layer.js';
 import { errorForCaller, failedStream, ownStream } from './owned-stream.js';
 import type { CallerLifetime } from './retry-wait.js';
 
@@ -33,24 +33,16 @@ export function capturingChain<Options extends CallOptions>(
   const send = withPreparedInput(captureInput, start);
   const innermost: ClientInvoke<Options> = (request) => ownStream(caller, request, send);
   if (interceptors.length === 0) return innermost;
-  const layers = interceptors.map((interceptor) => owningInput(caller, interceptor));
+  const layers = interceptors.map(
+    (each): ClientInterceptor<Options> =>
+      (next) =>
+        interceptorLayer(caller, each, next),
+  );
   const intercept = withPreparedInput(
     (method, input) => copyInput(method.definition.kind, input),
-    withOperationErrors(abortable(caller.clock, layers, innermost)),
+    withOperationErrors(chainClient(layers, innermost)),
   );
   return (request) => ownStream(caller, request, intercept, true);
-}
-
-/** Gives an interceptor its input as a call gets it, because an outer one may retry with an input that this one has wrapped. */
-function owningInput<Options extends CallOptions>(
-  caller: CallerLifetime,
-  interceptor: ClientInterceptor<Options>,
-): ClientInterceptor<Options> {
-  return (next) => {
-    const invoke = chainClient([interceptor], next);
-    return (request) =>
-      hasStreamInput(request.method.definition.kind) ? ownStream(caller, request, invoke, true) : invoke(request);
-  };
 }
 
 /** An error that an interceptor throws describes the intercepted call. `ownStream` marks those of a stream of replies. */

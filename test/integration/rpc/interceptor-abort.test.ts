@@ -112,6 +112,12 @@ describe('an abort during a client interceptor', () => {
     expect(await aborted((options) => shop.pay('never', options))).to.equal(7);
   });
 
+  it('reaches an outer interceptor as the error of next, even if that one builds new options', async () => {
+    const fallback: ClientInterceptor = (next) => (request) =>
+      Promise.resolve(next({ ...request, options: { signal: request.options.signal } })).catch(() => 7);
+    expect(await aborted((options) => connect(fallback, withToken).pay('', options))).to.equal(7);
+  });
+
   it('does not let the interceptor take a part of the input of a retry', async () => {
     const collecting: ClientInterceptor = (next) => async (request) =>
       next({ ...request, input: await collect(request.input as AsyncIterable<number>) });

@@ -12,38 +12,43 @@ import type { CallOptions } from '../caller.js';
 import {
   type ClientInterceptor,
   type ClientInvoke,
-  chainClient,
+  type ClientRequest,
   hasStreamInput,
   hasStreamResult,
   streamOf,
 } from '../interceptor.js';
 import { override } from '../messages/override.js';
 import { iteratorOf } from '../messages/source.js';
+import { hasMethod, isOpenBeforeRead } from '../messages/source-kinds.js';
 import { messagesOf } from '../stream-input.js';
-import { canLoseMessages } from './owned-stream.js';
+import { ownStream } from './owned-stream.js';
+import type { CallerLifetime } from './retry-wait.js';
 
 /**
- * Like `chainClient`, but an abort ends a call that waits in an interceptor. If the abort reaches the interceptors
- * through `next`, they decide the outcome, because they may translate the error or answer from a cache.
+ * Returns `interceptor(next)`, but an abort ends a call that waits in the interceptor. If the abort reaches the interceptor
+ * through `next`, the interceptor decides the outcome, because it may translate the error or answer from a cache.
  */
-export function abortable<Options extends CallOptions>(
-  clock: Clock,
-  interceptors: readonly ClientInterceptor<Options>[],
-  innermost: ClientInvoke<Options>,
+export function interceptorLayer<Options extends CallOptions>(
+  caller: CallerLifetime,
+  interceptor: ClientInterceptor<Options>,
+  next: ClientInvoke<Options>,
 ): ClientInvoke<Options> {
-  const invoke = chainClient(interceptors, (request) => {
-    const result = innermost(request);
-    (request.options as LinkedOptions | undefined)?.[CALL]?.observeNext(result);
+  /** An abandoned interceptor may yet read its input, so a retry with that input waits until it has finished. */
+  const abandoned = new WeakMap<object, Promise<unknown>>();
+  const intercepted = interceptor((request) => {
+    const result = next(request);
+    ((request as Link)[CALL] ?? (request.options as Link | undefined)?.[CALL])?.observeNext(result);
     return result;
   });
-  return (request) => {
-    const { method, options } = request;
-    const { kind } = method.definition;
-    const messages = hasStreamInput(kind) ? messagesOf(request.input) : undefined;
-    const input = canLoseMessages(messages) ? messages : undefined;
-    const signal = eitherSignal(options.signal, options.context?.signal);
-    const call = signal && new InterceptedCall(clock, signal, input);
-    if (call !== undefined) (options as LinkedOptions)[CALL] = call;
+  const invoke = owningInput(caller, intercepted);
+  return (given) => {
+    const { kind } = given.method.definition;
+    const messages = hasStreamInput(kind) ? messagesOf(given.input) : undefined;
+    const input = isOpenBeforeRead(messages) || hasMethod(messages, 'next') ? messages : undefined;
+    const signal = eitherSignal(given.options?.signal ?? undefined, given.options?.context?.signal);
+    const call =
+      signal && new InterceptedCall(caller.clock, signal, (finished) => input && abandoned.set(input, finished));
+    const request = call === undefined ? given : linked(given, call);
     const started = (input && abandoned.get(input))?.then(() => invoke(request)) ?? invoke(request);
     if (!hasStreamResult(kind)) return call !== undefined && isPromise(started) ? call.wait(started) : started;
     const replies = streamOf(started) as AsyncIterable<unknown>;
@@ -51,18 +56,40 @@ export function abortable<Options extends CallOptions>(
   };
 }
 
+/** Gives an interceptor its input as a call gets it, because an outer one may retry with an input that this one has wrapped. */
+function owningInput<Options extends CallOptions>(
+  caller: CallerLifetime,
+  invoke: ClientInvoke<Options>,
+): ClientInvoke<Options> {
+  const invokeStream: ClientInvoke<Options> = (request) => streamOf(invoke(request));
+  return (request) => {
+    const { kind } = request.method.definition;
+    if (!hasStreamInput(kind)) return invoke(request);
+    return ownStream(caller, request, hasStreamResult(kind) ? invokeStream : invoke, true);
+  };
+}
+
+/** An interceptor may build a new request or new options, so both carry the link. */
+function linked<Options extends CallOptions>(
+  request: ClientRequest<Options>,
+  call: InterceptedCall,
+): ClientRequest<Options> {
+  const link: Link = { [CALL]: call };
+  return Object.assign({}, request, link, { options: Object.assign({}, request.options, link) });
+}
+
 class InterceptedCall {
   private readonly clock: Clock;
   private readonly signal: AbortSource;
-  private readonly input: object | undefined;
+  private readonly onAbandoned: (finished: Promise<void>) => void;
   private waitsInNext = 0;
   private hasNextSeenAbort = false;
   private isAbandoned = false;
 
-  constructor(clock: Clock, signal: AbortSource, input: object | undefined) {
+  constructor(clock: Clock, signal: AbortSource, onAbandoned: InterceptedCall['onAbandoned']) {
     this.clock = clock;
     this.signal = signal;
-    this.input = input;
+    this.onAbandoned = onAbandoned;
   }
 
   observeNext(result: ReturnType<ClientInvoke>): void {
@@ -82,20 +109,21 @@ class InterceptedCall {
     };
     const next = (): Promise<IteratorResult<unknown>> =>
       this.isAbandoned ? close() : this.wait(Promise.resolve(iterator.next()), close);
-    return { [Symbol.asyncIterator]: () => ({ next, return: close }) };
+    const own: AsyncIterableIterator<unknown> = { next, return: close, [Symbol.asyncIterator]: () => own };
+    return own;
   }
 
-  /** Waits for the interceptors' result, until they are abandoned. */
-  wait<Value>(wait: Promise<Value>, onAbandoned?: () => void): Promise<Value> {
-    const { signal, input } = this;
+  /** Waits for the interceptor's result, until it is abandoned. */
+  wait<Value>(wait: Promise<Value>, close?: () => void): Promise<Value> {
+    const { signal } = this;
     return new Promise((resolve, reject) => {
       let timer: Timer | undefined;
       const abandon = (): void => {
         if (this.waitsInNext > 0 || this.hasNextSeenAbort) return;
         offAbort(signal, onAborted);
         this.isAbandoned = true;
-        onAbandoned?.();
-        if (input !== undefined) abandoned.set(input, ended);
+        close?.();
+        this.onAbandoned(ended);
         // An interceptor may have made the call, or may yet make it with another signal.
         reject(abortError(signal, true));
       };
@@ -125,7 +153,4 @@ class InterceptedCall {
 
 /** Interceptors pass a symbol on with the options, but do not see it among their keys. */
 const CALL = Symbol('intercepted call');
-type LinkedOptions = CallOptions & { [CALL]?: InterceptedCall };
-
-/** An abandoned interceptor may yet read its input, so a retry with that input waits until it has finished. */
-const abandoned = new WeakMap<object, Promise<void>>();
+type Link = { [CALL]?: InterceptedCall };
