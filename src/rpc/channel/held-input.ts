@@ -1,6 +1,6 @@
 import { finished, type Readable } from 'node:stream';
 import { adoptError, asOperationError, operationError, originOf, type RpcError, setOrigin } from '../../base/index.js';
-import { queueMicrotask, setImmediate } from '../../system/index.js';
+import { nextTick, queueMicrotask, setImmediate } from '../../system/index.js';
 import { FlowHold } from '../messages/flow-hold.js';
 import { InputUse } from '../messages/input-use.js';
 import { override } from '../messages/override.js';
@@ -72,9 +72,12 @@ export class HeldInput {
     // The program may have taken a message between two calls.
     if (this.holders.size === 0) this.progressAtCall = this.use.progress;
     this.holders.add(holder);
+    if (this.use.meter !== undefined) this.use.meter.isInCall = true;
     this.flow?.hold(holder.isInterceptor);
+    if (this.flow === undefined || !holder.isInterceptor) return;
     // Ends the effect of `yieldToCaller` before an asynchronous interceptor continues.
-    if (this.flow !== undefined && holder.isInterceptor) queueMicrotask(this.yieldToHolder);
+    queueMicrotask(this.yieldToHolder);
+    nextTick(this.yieldToHolder);
   }
 
   /** Call it when the call returns to the program. A listener that the program adds now only watches the stream. */
@@ -94,6 +97,7 @@ export class HeldInput {
     this.yieldToHolder();
     if (this.holders.size > 0) return;
     this.flow?.release();
+    if (this.use.meter !== undefined) this.use.meter.isInCall = false;
     const isTakenBack = this.watchForReader();
     // The code that catches the call's error may pass the unread input to another call, or read it.
     setImmediate(() => {
@@ -155,7 +159,9 @@ export class HeldInput {
   /** Whether a pipe, a listener or a connection waits for the end of a stream, which therefore cannot wait for a retry. */
   private isAwaited(): boolean {
     const { input } = this;
-    return isNodeStream(input) && (input.listenerCount('end') > 0 || carriesResponse(input));
+    return (
+      isNodeStream(input) && (input.listenerCount('end') + input.listenerCount('close') > 0 || carriesResponse(input))
+    );
   }
 
   private isFlowing(): boolean {

@@ -14,9 +14,9 @@ import { attach, detach, openPartOf } from '../messages/attach.js';
 import { InputUse } from '../messages/input-use.js';
 import { isReopenable } from '../messages/reopenable.js';
 import { iteratorOf, MessageSource } from '../messages/source.js';
-import { isCollection } from '../messages/source-kinds.js';
+import { hasMethod } from '../messages/source-kinds.js';
 import { INTERNAL_PREFIX } from '../service.js';
-import { isSource, type Messages, messagesOf, withMessages } from '../stream-input.js';
+import { isPipelineSource, type Messages, messagesOf, withMessages } from '../stream-input.js';
 import { watchSignals } from './call.js';
 import { CALL_OPTIONS } from './call-options.js';
 import { HeldInput, type Holder } from './held-input.js';
@@ -62,10 +62,10 @@ export function ownStream<Options extends CallOptions>(
   }
 }
 
-/** False for an input that can be read any number of times, and for one that an outer layer of the call reads. */
-export function canLoseMessages(source: unknown): source is object {
-  const isRepeatable = isCollection(source) || isReopenable(source);
-  return isSource(source) && !isRepeatable && !(source instanceof MessageSource);
+/** False for a collection, for a reopenable input, and for one that an outer layer of the call reads. */
+function canLoseMessages(source: unknown): boolean {
+  const isProducer = hasMethod(source, Symbol.asyncIterator) || hasMethod(source, 'next') || isPipelineSource(source);
+  return isProducer && !isReopenable(source) && !(source instanceof MessageSource);
 }
 
 /** A stream that throws `error` to its reader. */
@@ -167,7 +167,7 @@ class StreamOwner implements Holder {
   readonly end = (): void => {
     this.hasEnded = true;
     offAbort(this.callerSignal, this.end);
-    this.use?.onFailure(this.progressAtStart);
+    this.use?.onFailure(this.progressAtStart, this.mayBeRetried);
     this.input?.release(this, this.caller, this.mayBeRetried && !isWithdrawn(this.callerSignal));
     if (this.attached !== undefined) detach(this.attached);
     this.attached = undefined;

@@ -1,8 +1,10 @@
 import { PassThrough, pipeline, type Readable } from 'node:stream';
 import { types } from 'node:util';
 import { isPipelineSource, type Messages } from '../stream-input.js';
+import { FlowHold } from './flow-hold.js';
+import { InputUse } from './input-use.js';
 import { override } from './override.js';
-import { hasMethod, isCollectionIterator, isNodeStream } from './source-kinds.js';
+import { hasMethod, isCollectionIterator, isLibraryStream, isNodeStream } from './source-kinds.js';
 
 /**
  * Returns an iterable that yields all that `source` produces from now on. Most sources wait for their reader, or can be made to
@@ -13,6 +15,8 @@ export function attach(source: unknown): Messages {
     if (hasMethod(source, 'arrayBuffer')) return (source as Blob).stream();
     return typeof source === 'function' ? piped(source) : adapterOf(source, piped);
   }
+  if (isLibraryStream(source) && (source as Readable).listenerCount('data') > 0)
+    return adapterOf(source as Readable, piped);
   if (isCollectionIterator(source)) return adapterOf(source, overridable);
   return isIterableEmitter(source) ? subscribe(source) : (source as Messages);
 }
@@ -25,7 +29,10 @@ export function openPartOf(messages: Messages): Messages {
 /** Offers the subscription of a call that has ended to the next call with the same emitter, if nothing has read it. */
 export function detach(messages: Messages): void {
   const subscription = subscriptions.get(messages);
-  if (subscription?.unread !== undefined) adapters.set(subscription.emitter, messages);
+  if (subscription?.unread === undefined) return;
+  // Without a listener, the iterator has received no events, and may hold an outdated copy of the emitter's state.
+  if ((subscription.emitter as Partial<Readable>).eventNames?.().length === 0) return;
+  adapters.set(subscription.emitter, messages);
 }
 
 /** A source that can be read only once gets one adapter, which a retry finds again. */
@@ -37,7 +44,11 @@ function adapterOf<Source extends object>(source: Source, create: (source: Sourc
 
 /** An error of the source destroys the result, and so reaches the reader. */
 function piped(source: object): Readable {
-  return pipeline(source as Readable, new PassThrough({ objectMode: true, highWaterMark: 1 }), () => undefined);
+  InputUse.find(source as Readable)?.requireWhole();
+  FlowHold.of(source)?.release();
+  const adapter = new PassThrough({ objectMode: true, highWaterMark: 1 });
+  InputUse.of(adapter).hasOneReader = true;
+  return pipeline(source as Readable, adapter, () => undefined);
 }
 
 /** Overriding `next` on the iterator of an array, `Map` or `Set` would turn off V8's fast iteration for the whole process. */
@@ -61,9 +72,13 @@ function subscribe(emitter: AsyncIterable<unknown>): Messages {
   const iterator = emitter[Symbol.asyncIterator]() as AsyncIterableIterator<unknown>;
   iterator[Symbol.asyncIterator] ??= () => iterator;
   const subscription: Subscription = { emitter, unread: iterator };
-  override(iterator, 'return', (close) => (value) => {
+  override(iterator, 'return', (close) => async (value) => {
+    const wasUnread = subscription.unread !== undefined;
     subscription.unread = undefined;
-    return close(value);
+    const result = await close(value);
+    // The iterator of `readline` pauses its interface when its buffer is full, which also stops the other listeners.
+    if (wasUnread && Reflect.get(emitter, 'paused') === true) (emitter as Partial<Readable>).resume?.();
+    return result;
   });
   const iterate = (): AsyncIterator<unknown> => {
     const { unread } = subscription;
@@ -83,6 +98,7 @@ export function viewOf(original: object, ownerOf: (key: PropertyKey) => object):
       const member: unknown = Reflect.get(owner, key);
       return typeof member === 'function' && key !== 'constructor' ? member.bind(owner) : member;
     },
+    set: (_target, key, value) => Reflect.set(original, key, value),
   });
 }
 

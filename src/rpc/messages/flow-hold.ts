@@ -1,6 +1,6 @@
 import type { Readable } from 'node:stream';
 import { override } from './override.js';
-import { isNodeStream } from './source-kinds.js';
+import { hasMethod, isNodeStream } from './source-kinds.js';
 
 /**
  * Keeps a Node.js stream from flowing until its reader is ready, because what it emits before is lost to that reader. Listeners
@@ -22,6 +22,8 @@ export class FlowHold {
       if (event === 'data' && this.expectsReader) this.release();
     });
     override(stream, 'resume', (resume) => () => {
+      // A reader may need no listener. But a child process resumes its sockets when it exits, and reads nothing.
+      if (this.expectsReader && stream.listenerCount('data') === 0 && !hasMethod(stream, 'unref')) this.release();
       this.wouldFlow = this.isHeld;
       return this.isHeld ? stream : resume();
     });

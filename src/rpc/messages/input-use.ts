@@ -4,6 +4,7 @@ import type { Messages } from '../stream-input.js';
 import { override } from './override.js';
 import { MessageQueue } from './queue.js';
 import { hasMethod, isBuiltInIterator, isNodeStream, isWebStream } from './source-kinds.js';
+import { StreamMeter } from './stream-meter.js';
 
 /**
  * Decides whether an input has been used, so that no call takes the rest of it for the whole. It observes the input itself,
@@ -12,10 +13,14 @@ import { hasMethod, isBuiltInIterator, isNodeStream, isWebStream } from './sourc
 export class InputUse {
   /** The input that the program has passed to the call, for which an interceptor may have substituted this one. */
   origin: InputUse = this;
+  /** Calls may share out objects, but not bytes. */
+  hasOneReader: boolean;
+  /** Set for a Node.js stream. */
+  readonly meter: StreamMeter | undefined;
   private readonly input: Messages;
   /** Whether the input is known not to start again. Any other is rejected only if it turns out to be empty. */
   private readonly isOneShot: boolean;
-  /** The reads of an iterator, or the bytes or objects that a stream has emitted. */
+  /** The number of reads that were observed. */
   private taken = 0;
   private isOpened = false;
   private isEmpty = false;
@@ -25,15 +30,14 @@ export class InputUse {
   private awaitsRetry = false;
   /** Whether a wrapper that was still waiting for a message has closed it after that call. */
   private isCutOff = false;
-  /** Whether a stream has emitted data that no reader had asked for. */
-  private hasFlowed = false;
 
   private constructor(input: Messages) {
     this.input = input;
     this.isOneShot =
       isNodeStream(input) || isWebStream(input) || isBuiltInIterator(input) || input instanceof MessageQueue;
-    if (isNodeStream(input)) this.observeStream(input);
+    if (isNodeStream(input)) this.meter = new StreamMeter(input);
     else if (hasMethod(input, 'next')) this.observeIterator(input as IterableIterator<unknown>);
+    this.hasOneReader = this.meter?.hasObjects === false || isWebStream(input);
   }
 
   static of(input: Messages): InputUse {
@@ -50,7 +54,7 @@ export class InputUse {
   /** A number that grows when anything reads the input. */
   get progress(): number {
     const { input, taken } = this;
-    if (isNodeStream(input)) return taken + input.listenerCount('readable');
+    if (isNodeStream(input)) return taken + (this.meter?.emitted ?? 0) + input.listenerCount('readable');
     const stream = input as unknown as Readable;
     if (!isWebStream(input) || !Readable.isDisturbed(stream)) return taken;
     return taken + (input.locked || !isReadable(stream) ? 2 : 1);
@@ -63,28 +67,23 @@ export class InputUse {
 
   /** @throws RpcError `INPUT_INVALID` if the input lacks messages */
   requireWhole(): void {
-    const { input } = this;
     if (this.isEmpty) return;
-    // Calls may share out the objects of a stream, but not its bytes.
-    const hasOneReader = isNodeStream(input) ? input.readableObjectMode === false : isWebStream(input);
-    if ((this.isSpent && this.isOneShot) || (this.isOpened && hasOneReader)) throw usedError();
-    if (!this.hasFlowed || !isNodeStream(input)) return;
-    // A listener that has paused the stream and left has taken its part on purpose.
-    if (input.readableFlowing === true || input.listenerCount('data') > 0 || input.readableEnded) {
-      throw operationError(
-        'INPUT_INVALID',
-        "a pipe or a 'data' listener has taken a part of this input: open it again",
-      );
-    }
+    if ((this.isSpent && this.isOneShot) || (this.isOpened && this.hasOneReader)) throw usedError();
+    this.meter?.requireWhole();
   }
 
-  /** Call it when a call has ended without success. @param since the {@link progress} at its start */
-  onFailure(since: number): void {
+  /**
+   * Call it when a call has ended without success.
+   *
+   * @param since the {@link progress} at its start
+   * @param mayBeRetried false if its reader has left
+   */
+  onFailure(since: number, mayBeRetried: boolean): void {
     const { origin } = this;
     if (this.progress <= since || this.isEmpty) return;
     this.isSpent = true;
     if (origin !== this && isBuiltInIterator(origin.input)) origin.observeReturn();
-    origin.awaitsRetry = true;
+    origin.awaitsRetry ||= mayBeRetried;
   }
 
   /**
@@ -126,24 +125,6 @@ export class InputUse {
     override(this.input as IterableIterator<unknown>, 'return', (close) => (value) => {
       this.isCutOff = true;
       return close(value);
-    });
-  }
-
-  /** A `data` listener would make the stream flow. */
-  private observeStream(stream: Readable): void {
-    const sizeOf = (chunk: unknown): number =>
-      stream.readableObjectMode ? 1 : ((chunk as Buffer | null)?.length ?? 1);
-    override(stream, 'emit', (emit) => (event: string | symbol, ...args: unknown[]) => {
-      if (event === 'data') {
-        this.taken += sizeOf(args[0]);
-        this.hasFlowed ||= stream.readableFlowing === true;
-      }
-      return emit(event, ...args);
-    });
-    override(stream, 'unshift', (unshift) => (chunk, encoding) => {
-      this.taken -= sizeOf(chunk);
-      this.hasFlowed = false;
-      return unshift(chunk, encoding);
     });
   }
 }

@@ -6,7 +6,7 @@ type Method = (...args: never[]) => unknown;
  *
  * @param replace gets the present method, bound to `target`
  */
-export function override<Name extends string, Target extends Partial<Record<Name, Method>>>(
+export function override<Name extends PropertyKey, Target extends Partial<Record<Name, Method>>>(
   target: Target,
   name: Name,
   replace: (method: NonNullable<Target[Name]>) => NonNullable<Target[Name]>,

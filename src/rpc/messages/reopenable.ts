@@ -1,5 +1,5 @@
 import { AsyncResource } from 'node:async_hooks';
-import { operationError } from '../../base/index.js';
+import { isPromise, operationError } from '../../base/index.js';
 import { isSource } from '../stream-input.js';
 import { openPartOf } from './attach.js';
 import { InputUse } from './input-use.js';
@@ -22,12 +22,12 @@ export function reopenable<Message>(
   if (typeof open !== 'function') {
     throw operationError('INPUT_INVALID', 'reopenable needs a function that opens the messages');
   }
-  // A stream starts to flow on the next tick. If it is opened in a microtask, it is held before that.
-  const openSource = AsyncResource.bind(() =>
-    Promise.resolve()
-      .then(() => open())
-      .then(holdUnread),
-  );
+  const openSource = AsyncResource.bind(async () => {
+    // A stream starts to flow on the next tick. If it is opened in a microtask, even its promise resolves before that.
+    await undefined;
+    const opened = open();
+    return holdUnread(isSource(opened) && !isPromise(opened) ? opened : await opened);
+  });
   const input = { [REOPENABLE]: true, [Symbol.asyncIterator]: () => new Reading(openSource) };
   return input as AsyncIterable<Message>;
 }

@@ -6,6 +6,11 @@ export function isNodeStream(value: unknown): value is Readable {
   return hasMethod(value, 'pipe') && hasMethod(value, 'destroy') && hasMethod(value, 'listeners');
 }
 
+/** A stream of a library such as `minipass`, `streamx` or `readable-stream` 3. It may flow even while it is iterated. */
+export function isLibraryStream(value: unknown): boolean {
+  return isNodeStream(value) && value.readableDidRead === undefined;
+}
+
 export function isWebStream(value: unknown): value is ReadableStream<unknown> {
   return hasMethod(value, 'getReader');
 }

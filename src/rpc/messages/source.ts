@@ -44,6 +44,7 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
   static hold(returned: unknown): MessageSource {
     const messages = attach(returned);
     FlowHold.of(messages)?.hold(true);
+    if (isNodeStream(messages)) InputUse.of(messages);
     return new MessageSource(messages);
   }
 

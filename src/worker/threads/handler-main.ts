@@ -2,7 +2,7 @@
 import type { ChildProcess, SpawnOptions } from 'node:child_process';
 import { subscribe } from 'node:diagnostics_channel';
 import { isMainThread, workerData } from 'node:worker_threads';
-import { FlotillaError, isError, messageOrCause, offAbort, onAbort } from '../../base/index.js';
+import { FlotillaError, isError, isPromise, messageOrCause, offAbort, onAbort } from '../../base/index.js';
 import {
   type Implementation,
   implement,
@@ -115,10 +115,10 @@ async function run([, id, method, packed, trace, facts, remainingMs]: CallStart)
     }
     const { kind, batch } = served.definition;
     const context = handlerContext(channel, facts, remainingMs, batch !== undefined);
-    const output = await rootContext.run(() =>
-      withinTrace(trace, () => served.handler(channel.unpack(packed), context)),
-    );
+    const result = rootContext.run(() => withinTrace(trace, () => served.handler(channel.unpack(packed), context)));
     const isStream = kind === 'serverStream' || kind === 'bidiStream';
+    // Some streams begin to flow in a microtask.
+    const output = isStream && !isPromise(result) ? result : await result;
     if (batch !== undefined && Array.isArray(output)) channel.finishBatch(output);
     else if (isStream) channel.finish('resolve', started(stream(MessageSource.hold(output), channel.signal)));
     else channel.finish('resolve', new Transferred(output));

@@ -196,6 +196,45 @@ describe('the whole input', () => {
     expect(await outcomeOf(connect((next) => counting(slow(next))).store(letters()))).to.equal('INPUT_INVALID');
   });
 
+  it('is not taken from the rest of a stream that has flowed behind a wrapper, or in a server interceptor', async () => {
+    serve((next, { name }) =>
+      name === 'files.load'
+        ? (input, context) => nextIteration((next(input, context) as Readable).on('data', ignore))
+        : next,
+    );
+    const countAndWrap: ClientInterceptor = (next) => (request) =>
+      next({ ...request, input: wrapped((request.input as Readable).on('data', ignore)) });
+    expect(await outcomeOf(connect(countAndWrap, slow).store(letters()))).to.equal('INPUT_INVALID');
+    expect((await errorOf(world.run(collect(connect().load('a resumed stream'))))).message).to.include(
+      'has taken a part',
+    );
+  });
+
+  it('can be discarded by an interceptor', async () => {
+    const cache: ClientInterceptor = () => (request) =>
+      once((request.input as Readable).resume(), 'end').then(() => 'cached');
+    expect(await outcomeOf(connect(cache).store(letters()))).to.equal('cached');
+  });
+
+  it('may be a collection that has become empty since a call failed', async () => {
+    serve();
+    const [rows, files] = [['a'], connect()];
+    const outbox = { [Symbol.iterator]: () => rows.splice(0).values() };
+    failAfter = 1;
+    await errorOf(world.run(files.store(outbox)));
+    expect(await outcomeOf(files.store(outbox))).to.equal('');
+  });
+
+  it('reaches the listener of a readline interface if no retry comes', async () => {
+    let count = 0;
+    const input = createInterface(Readable.from(Array(4).fill('x\n'.repeat(1_000)))).on('line', () => count++);
+    const closed = once(input, 'close');
+    await errorOf(world.run(connect().store(input, BRIEFLY)));
+    await nextIteration();
+    await Promise.all([closed, world.pass(LIMITS.unreadInputGraceMs)]);
+    expect(count).to.equal(4_000);
+  });
+
   it('reaches its other pipe as soon as the call has failed, and a retry is then rejected', async () => {
     const input = letters();
     const copy = collect(input.pipe(new PassThrough()));
@@ -222,9 +261,15 @@ describe('the whole input', () => {
 
   it('of a byte stream is not divided between calls, nor sent again as an empty one', async () => {
     serve();
-    const [shared, sent, files] = [letters(), letters(), connect()];
-    const outcomes = await world.run(Promise.allSettled([files.store(shared), files.store(shared)]));
-    for (const outcome of outcomes) if (outcome.status === 'fulfilled') expect(outcome.value).to.equal('abc');
+    const [sent, files] = [letters(), connect()];
+    for (const { store } of [files, connect(wrap)]) {
+      const shared = letters();
+      const outcomes = await world.run(
+        Promise.all([store(shared), store(shared)].map((call) => call.catch(() => 'failed'))),
+      );
+      expect(outcomes).to.include('failed');
+      expect(['abc', 'failed']).to.include.members(outcomes);
+    }
     expect([await outcomeOf(files.store(sent)), await outcomeOf(files.store(sent))]).to.deep.equal([
       'abc',
       'INPUT_INVALID',
