@@ -1,0 +1,28 @@
+/**
+ * What the caller, the worker's log and its metrics show for each way in which each kind of call can end.
+ * `UPDATE_SCENARIOS=1` rewrites the transcript.
+ */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { expect } from 'chai';
+import { EVENTS, transcribe } from './call-endings.js';
+
+const PATH = new URL('../../../../test/sim/cluster/call-endings.txt', import.meta.url);
+
+describe('the end of a call on a worker', () => {
+  /** By event and kind of call. */
+  const cells = new Map<string, Map<string, string>>();
+
+  before(async () => {
+    for (const [name, event] of Object.entries(EVENTS)) cells.set(name, await transcribe(event));
+  });
+
+  it('matches the transcript for every event and kind of call', () => {
+    const lines = [...cells].flatMap(([event, row]) => [
+      `# ${event}`,
+      ...[...row].map(([kind, cell]) => `${kind.padEnd(16)}${cell}`),
+      '',
+    ]);
+    if (process.env.UPDATE_SCENARIOS === '1') writeFileSync(PATH, lines.join('\n'));
+    expect(lines).to.deep.equal(readFileSync(PATH, 'utf8').split('\n'));
+  });
+});
