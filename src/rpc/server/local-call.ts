@@ -5,8 +5,8 @@ import type { ConnectionCalls, ServerCall } from './connection-calls.js';
 import { handlerError } from './handler-error.js';
 import { HandlerOutput } from './handler-output.js';
 import type { JobCall } from './job-call.js';
-import { validateMessage } from './method-table.js';
 import { throwIfRevoked } from './revocation.js';
+import { checkInput, checkOutput } from './schemas.js';
 
 /** Receives each reply, and fails the call if it throws. */
 export type LocalReceiver = (message: unknown, isOfStream: boolean) => void;
@@ -87,14 +87,14 @@ export class LocalCall {
     if (definition.kind !== 'unary' && definition.kind !== 'serverStream') {
       throw RpcError.of('INPUT_INVALID', `${call.method} takes a stream of messages`);
     }
-    const checked = await validateMessage(definition.input, input, 'input');
+    const checked = await checkInput(call, this.calls.server.failureLog, definition.input, input);
     if (call.done) throw call.signal.reason;
     throwIfRevoked(call);
     this.hasBegun = true;
     const output = await (definition.kind === 'unary' ? handler(checked, call) : this.readStream(checked, receive));
     // A handler that returns after its signal may have done only a part of its work.
     if (call.done) throw call.signal.reason;
-    if (definition.kind === 'unary') receive(await validateMessage(definition.output, output, 'output'), false);
+    if (definition.kind === 'unary') receive(await checkOutput(definition.output, output), false);
   }
 
   private async readStream(input: unknown, receive: LocalReceiver): Promise<void> {
@@ -103,7 +103,7 @@ export class LocalCall {
     const { clock } = this.calls.server;
     let yieldedMs = clock.nowMs();
     const deliver = async (message: unknown): Promise<void> => {
-      receive(await validateMessage(definition.output, message, 'output'), true);
+      receive(await checkOutput(definition.output, message), true);
       // Nothing else applies backpressure to the stream.
       if (clock.nowMs() - yieldedMs < SLICE_MS) return;
       await pause(clock, 0);

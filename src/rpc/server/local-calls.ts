@@ -5,9 +5,10 @@ import { FAIRNESS_HEADER, NO_KEY } from '../fairness-key.js';
 import type { Headers } from '../service.js';
 import { SLOT_HEADER, SlotOutbox, type SlotRequest } from '../slot-service.js';
 import { type CallOrigin, type CallServer, ConnectionCalls } from './connection-calls.js';
+import { handlerError } from './handler-error.js';
 import { JobCall } from './job-call.js';
 import { LocalCall, type LocalReceiver } from './local-call.js';
-import { validateMessage } from './method-table.js';
+import { checkInput } from './schemas.js';
 
 /**
  * Calls the methods of this node's own server in the name of other certificates, with the permissions, schemas, interceptors and
@@ -55,12 +56,15 @@ export class LocalCalls {
     return this.server.methods.find(method, 0)?.definition.idempotent === true;
   }
 
-  /** Whether the method's schema accepts an input. */
+  /** Whether the method's schema accepts an input. An exception is logged. */
   async accepts(method: string, input: unknown): Promise<boolean> {
+    const { methods, failureLog } = this.server;
+    const call = { method, peer: LOCAL_PEER, headers: {} };
     try {
-      await validateMessage(this.server.methods.find(method, 0)?.definition.input, input, 'input');
+      await checkInput(call, failureLog, methods.find(method, 0)?.definition.input, input);
       return true;
-    } catch {
+    } catch (thrown) {
+      handlerError(thrown, call, failureLog);
       return false;
     }
   }

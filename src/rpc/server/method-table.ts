@@ -1,11 +1,4 @@
-import {
-  FlotillaError,
-  isPromise,
-  type LatencyHistogram,
-  RpcError,
-  schemaMismatch,
-  setOrigin,
-} from '../../base/index.js';
+import { FlotillaError, type LatencyHistogram, RpcError } from '../../base/index.js';
 import type { CallPeer } from '../access-policy.js';
 import { bufferLimitProblem } from '../buffer-limit.js';
 import type { MethodRef } from '../caller.js';
@@ -15,7 +8,6 @@ import { HandlerTimer, MethodCalls, type MethodLatency } from '../latency.js';
 import type { CompressionPolicy } from '../messages/payload.js';
 import { expiredError } from '../overload/errors.js';
 import { isExemptFromShedding } from '../overload/load-shedder.js';
-import { describeIssue, plainIssue } from '../schema-issues.js';
 import {
   type AnyMethod,
   type CallContext,
@@ -240,42 +232,6 @@ function capacityOf(
     ? new MethodCapacity(slots, definition.concurrencyPerKey)
     : new Batcher(slots, definition, handler, host);
 }
-
-/**
- * Checks a value against a method's schema.
- *
- * @param number the position of the message in a stream, from 1
- * @throws RpcError `INPUT_INVALID` or `OUTPUT_INVALID` with `details.issues`
- */
-export function validateMessage(
-  schema: AnyMethod['input'],
-  value: unknown,
-  which: 'input' | 'output',
-  number?: number,
-): unknown {
-  if (schema === undefined) return value;
-  const result = schema['~standard'].validate(value);
-  return isPromise(result)
-    ? result.then((settled) => unwrapSchemaResult(settled, which))
-    : unwrapSchemaResult(result, which, number);
-}
-
-function unwrapSchemaResult(result: SchemaResult, which: 'input' | 'output', number?: number): unknown {
-  if (result.issues === undefined) return result.value;
-  const issues = result.issues.slice(0, ISSUES_MAX).map(plainIssue);
-  const problem = describeIssue(issues[0]);
-  const error = RpcError.of(
-    which === 'input' ? 'INPUT_INVALID' : 'OUTPUT_INVALID',
-    `${schemaMismatch(which)}: ${problem}${number === undefined ? '' : ` (in message ${number})`}`,
-    { details: { issues } },
-  );
-  throw setOrigin(error, 'schema');
-}
-
-type MethodSchema = NonNullable<AnyMethod['input']>;
-type SchemaResult = Awaited<ReturnType<MethodSchema['~standard']['validate']>>;
-
-const ISSUES_MAX = 16;
 
 function missing(name: string): UntypedHandler {
   return (_input: unknown, _context: CallContext) => {

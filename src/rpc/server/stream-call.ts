@@ -29,9 +29,10 @@ import { endedByCaller, handlerError, outputError } from './handler-error.js';
 import { HandlerOutput } from './handler-output.js';
 import type { Heartbeats } from './heartbeats.js';
 import { writeHeadersOf } from './lane.js';
-import { validateMessage } from './method-table.js';
 import { throwIfRevoked } from './revocation.js';
+import { checkInput, checkOutput } from './schemas.js';
 import { StreamInput } from './stream-input.js';
+import { checkAndHandle } from './unary-calls.js';
 
 /**
  * The server's side of a call with a dedicated stream: a streaming call, or a unary call whose message is too large for
@@ -291,34 +292,44 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       return;
     }
     if (this.inputs === undefined) throw RpcError.of('KIND_MISMATCH', `${call.method} takes one message`);
-    const checked = this.validate(definition.input, message, ++this.receivedMessages);
+    const checked = this.validate(call, definition.input, message, ++this.receivedMessages);
     // With an asynchronous schema, a message could overtake an earlier one.
-    if (isPromise(checked))
+    if (isPromise(checked)) {
+      checked.catch(() => undefined);
       throw RpcError.of('INPUT_INVALID', 'an asynchronous schema cannot validate the messages of a stream');
+    }
     this.inputs.queue.push(checked, sizeBytes, end - start);
   }
 
   /** Handles the message that the handler needs in order to start: the only one, or the request that precedes a stream. */
   private onRequest(call: ServerCall, message: unknown): void {
-    const { streamRequest, input } = call.served.definition;
-    const checked = this.validate(streamRequest ?? input, message);
+    const { kind, streamRequest, input } = call.served.definition;
+    // As on a lane, the schema of a unary call runs after the backlog.
+    const checked = kind === 'unary' ? message : this.validate(call, streamRequest ?? input, message);
     if (!isPromise(checked)) {
       this.startOrDefer(call, checked);
       return;
     }
+    const { failureLog } = this.calls.server;
     this.started = true;
     checked.then(
       (request) => {
         if (this.answered) this.finish();
         else this.startOrDefer(call, request);
       },
-      (error: unknown) => this.rejectUnstarted(RpcError.from(error)),
+      (thrown: unknown) => this.rejectUnstarted(call.abortReason ?? handlerError(thrown, call, failureLog)),
     );
   }
 
-  private validate(schema: AnyMethod['input'], message: unknown, number?: number): unknown {
+  /** @throws RpcError the error for the caller */
+  private validate(call: ServerCall, schema: AnyMethod['input'], message: unknown, number?: number): unknown {
     if (schema === undefined) return message;
-    return this.calls.server.rootContext.run(() => validateMessage(schema, message, 'input', number));
+    const { rootContext, failureLog } = this.calls.server;
+    try {
+      return rootContext.run(() => checkInput(call, failureLog, schema, message, number));
+    } catch (thrown) {
+      throw handlerError(thrown, call, failureLog);
+    }
   }
 
   /** Starts the handler with its request, now or from the backlog. */
@@ -459,7 +470,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   private async execute(call: ServerCall, kind: MethodKind, input: unknown): Promise<void> {
     const { output: schema } = call.served.definition;
     if (!hasStreamResult(kind)) {
-      const reply = await validateMessage(schema, await this.callHandler(call, input), 'output');
+      const reply = await checkOutput(schema, await this.callHandler(call, input));
       if (!this.answered) this.send(call, reply);
       return;
     }
@@ -467,18 +478,18 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     call.handlerOutput = new HandlerOutput();
     await call.handlerOutput.read(
       () => this.callHandler(call, input),
-      schema === undefined ? deliver : async (message) => deliver(await validateMessage(schema, message, 'output')),
+      schema === undefined ? deliver : async (message) => deliver(await checkOutput(schema, message)),
     );
     this.writeReplyHeaders(call);
   }
 
   private callHandler(call: ServerCall, input: unknown): unknown {
-    const { handler, right } = call.served;
-    const { clock, backlog } = this.calls.server;
+    const { handler, right, definition } = call.served;
+    const { clock, backlog, failureLog } = this.calls.server;
     // The caller decides how long after the head its message arrives.
     throwIfRevoked(call);
     const beforeMs = clock.nowMs();
-    const output = handler(input, call);
+    const output = definition.kind === 'unary' ? checkAndHandle(call, failureLog, input) : handler(input, call);
     if (right !== undefined) backlog.onHandlerReturned(clock.nowMs() - beforeMs);
     return output;
   }

@@ -11,11 +11,13 @@ import { countedBytes, type EncodedMessage, joinedMessage } from '../wire/messag
 import type { StoppableCall } from './call-stopper.js';
 import type { ConnectionCalls, ServerCall } from './connection-calls.js';
 import { backlogFor, DeferredCall, type DeferredOutcome } from './deferred-call.js';
+import type { FailureLog } from './failure-log.js';
 import { handlerError, outputError } from './handler-error.js';
 import { bodyBytes, type ServerLane } from './lane.js';
 import { LargeReply } from './large-reply.js';
 import type { MethodBacklog } from './method-backlog.js';
-import { type ServedMethod, unlessAbandoned, validateMessage } from './method-table.js';
+import { type ServedMethod, unlessAbandoned } from './method-table.js';
+import { checkInput, checkOutput } from './schemas.js';
 
 /** Runs the unary calls that arrive on a connection's lanes and answers each exactly once. */
 export class UnaryCalls {
@@ -98,15 +100,12 @@ export class UnaryCalls {
   }
 
   private run(lane: ServerLane, call: ServerCall, input: unknown): void {
-    const { definition, handler } = call.served;
+    const { definition } = call.served;
     this.calls.takeSlot(call);
     let output: unknown;
     try {
-      const checked = definition.input === undefined ? input : validateMessage(definition.input, input, 'input');
-      output = isPromise(checked)
-        ? checked.then((value) => unlessAbandoned(handler)(value, call))
-        : handler(checked, call);
-      if (definition.output !== undefined) output = checkOutput(definition.output, output);
+      output = checkAndHandle(call, this.calls.server.failureLog, input);
+      if (definition.output !== undefined) output = checkResult(definition.output, output);
     } catch (error) {
       this.record(call, this.blockedMs(call));
       this.fail(lane, call, error);
@@ -282,8 +281,17 @@ class AsyncUnaryCall implements StoppableCall, Settle {
   }
 }
 
-function checkOutput(schema: NonNullable<ServedMethod['definition']['output']>, output: unknown): unknown {
-  return isThenable(output)
-    ? output.then((value) => validateMessage(schema, value, 'output'))
-    : validateMessage(schema, output, 'output');
+/** Passes the request of a unary call, of any size, through its schema to its handler. */
+export function checkAndHandle(call: ServerCall, log: FailureLog, input: unknown): unknown {
+  const { definition, handler } = call.served;
+  const checked = checkInput(call, log, definition.input, input);
+  return isPromise(checked) ? handleLater(call, checked) : handler(checked, call);
+}
+
+function handleLater(call: ServerCall, checked: Promise<unknown>): Promise<unknown> {
+  return checked.then((value) => unlessAbandoned(call.served.handler)(value, call));
+}
+
+function checkResult(schema: NonNullable<ServedMethod['definition']['output']>, output: unknown): unknown {
+  return isThenable(output) ? output.then((value) => checkOutput(schema, value)) : checkOutput(schema, output);
 }

@@ -4,7 +4,7 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect } from 'chai';
-import { EVENTS, transcribe } from './call-endings.js';
+import { EVENTS, SECRET, transcribe } from './call-endings.js';
 
 const PATH = new URL('../../../../test/sim/cluster/call-endings.txt', import.meta.url);
 
@@ -14,6 +14,17 @@ describe('the end of a call on a worker', () => {
 
   before(async () => {
     for (const [name, event] of Object.entries(EVENTS)) cells.set(name, await transcribe(event));
+  });
+
+  it('logs the exception of a schema or handler once, and hides it from the caller', () => {
+    const rows = [...cells].filter(([event]) => /(schema|handler) (throws|rejects)/.test(event));
+    expect(rows).to.have.length(6);
+    for (const [event, row] of rows) {
+      for (const [kind, cell] of row) {
+        const mentions = cell.split(' | ').map((part) => part.split(SECRET).length - 1);
+        expect(mentions, `${event}, ${kind}: ${cell}`).to.deep.equal([0, 1, 0]);
+      }
+    }
   });
 
   it('matches the transcript for every event and kind of call', () => {

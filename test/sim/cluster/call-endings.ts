@@ -59,7 +59,7 @@ export const EVENTS: Record<string, CallEvent> = {
   success: {},
   'the input does not match': { input: () => MISMATCH },
   'the input schema throws': { input: () => raise() },
-  'the input schema rejects': { ...ASYNCHRONOUS, input: async () => raise() },
+  'the input schema rejects': { input: async () => raise() },
   'the input schema rejects after the deadline': {
     ...ASYNCHRONOUS,
     input: (sleep) => slow(sleep).then(() => raise()),

@@ -218,6 +218,26 @@ describe('a job whose input a worker rejects', () => {
     ]);
   });
 
+  it('has the exception of a schema logged by the busy worker that is asked about it', async () => {
+    const { cluster, client, run, advance } = await jobCluster();
+    const logged: unknown[] = [];
+    cluster.logger.error = (fields: { err?: Error }) => void logged.push(fields.err?.message);
+    const render = () => new Promise<void>(() => undefined);
+    const pages = (input: v.GenericSchema) =>
+      implement(defineService('pages', { render: unary({ input, concurrency: 1 }) }), { render });
+    const check = (input: unknown): boolean => {
+      if (input === 'text') throw new Error('no database');
+      return true;
+    };
+    cluster.worker('w1', [pages(v.custom(check))]);
+    await run(jobs(client).method('pages.render')(1));
+    await advance(1_000);
+    cluster.worker('w2', [pages(v.number())]);
+    await advance(1_000);
+    const job = await run(jobs(client).method('pages.render')('text'));
+    expect([await run(outcomesOf([job])), logged]).to.deep.equal([['INPUT_INVALID'], ['no database']]);
+  });
+
   it('does not run again if the rejection comes from a call that its handler made', async () => {
     const { cluster, client, operator, run, advance } = await jobCluster();
     await run(operator.admin.setAccess('worker:*', ['call:*']));
