@@ -73,7 +73,6 @@ export { type PropagatingContext, withPropagatedHeaders } from './propagation.js
 export { QueueBudget } from './queue-budget.js';
 export { type BackoffOptions, backoffMs, RetryBudget } from './retry.js';
 export { RootContext } from './server/async-context.js';
-export { ServerCall } from './server/connection-calls.js';
 export { declaredError } from './server/declared-error.js';
 export { LogScope } from './server/failure-log.js';
 export { asRejection, isHandlerFailure, withPublicDetail } from './server/handler-error.js';
@@ -86,6 +85,7 @@ export { type QueueTimer, queueTimerOf } from './server/queue-timer.js';
 export { revocationOf, throwIfRevoked } from './server/revocation.js';
 // The public subclass has the plain name. The package's bundle would number one of two classes with the same name.
 export { CompleteRpcServer as RpcServer } from './server/rpc-server.js';
+export { ServerCall } from './server/server-call.js';
 export { untilDraining } from './server/until-draining.js';
 export {
   type AnyMethod,

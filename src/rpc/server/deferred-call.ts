@@ -1,9 +1,11 @@
 import { RpcError } from '../../base/index.js';
 import type { CallGroup } from '../overload/call-groups.js';
 import { isExemptFromShedding } from '../overload/load-shedder.js';
+import { requireReady } from './admission.js';
 import type { BackloggedCall } from './backlog-flows.js';
-import type { ConnectionCalls, ServerCall } from './connection-calls.js';
+import type { ConnectionCalls } from './connection-calls.js';
 import type { MethodBacklog } from './method-backlog.js';
+import type { ServerCall } from './server-call.js';
 
 /** An admitted call that waits in the server's backlog. Meanwhile it counts against no limit but its method's `concurrency`. */
 export class DeferredCall implements BackloggedCall {
@@ -63,7 +65,7 @@ export class DeferredCall implements BackloggedCall {
     call.queueTimer?.leave();
     try {
       calls.requireAccess(call.served);
-      calls.requireReady(call.served);
+      requireReady(calls, call.served);
       calls.requireFreeSlot(call.served, call.trafficClass);
     } catch (error) {
       outcome.reject(RpcError.from(error));

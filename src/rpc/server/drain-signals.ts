@@ -6,7 +6,7 @@ import type { CallContext } from '../service.js';
 import type { CallStopper, StoppableCall } from './call-stopper.js';
 
 /** The `drainSignal` of each call whose handler has used it. A shared signal would keep the listeners of calls that have ended. */
-export class DrainSignals<Call extends { readonly hasHandler: boolean; readonly isResumable: boolean }> {
+export class DrainSignals<Call extends DrainedCall> {
   private readonly nodeId: string;
   private readonly stopper: CallStopper;
   private readonly waiting = new Map<Call, StoppableCall>();
@@ -43,6 +43,8 @@ export class DrainSignals<Call extends { readonly hasHandler: boolean; readonly 
     return RpcError.of('DRAINING', `${this.nodeId} is draining`).asMaybeExecuted();
   }
 }
+
+export type DrainedCall = { readonly hasHandler: boolean; readonly isResumable: boolean };
 
 /** Restores `drainSignal` if an interceptor passes on `{ ...context }`, which lacks the accessors of the call's class. */
 export function keepingDrainSignal(interceptor: ServerInterceptor): ServerInterceptor {

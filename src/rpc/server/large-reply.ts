@@ -5,9 +5,10 @@ import type { OutgoingMessage, SendQueue } from '../messages/flow/send-queue.js'
 import { StreamSender } from '../messages/flow/stream-sender.js';
 import { copyPayload, type Payload } from '../messages/payload.js';
 import type { StoppableCall } from './call-stopper.js';
-import type { ConnectionCalls, ServerCall } from './connection-calls.js';
+import type { ConnectionCalls } from './connection-calls.js';
 import { outputError } from './handler-error.js';
 import type { ServerLane } from './lane.js';
+import type { ServerCall } from './server-call.js';
 
 /**
  * The reply to a call on a lane that gets a unidirectional stream. It waits for room, and is dropped if its caller gives up

@@ -1,12 +1,13 @@
 import { pause, RpcError } from '../../base/index.js';
 import { NO_KEY } from '../fairness-key.js';
 import { isRedirect } from '../sharding.js';
-import type { ConnectionCalls, ServerCall } from './connection-calls.js';
+import type { ConnectionCalls } from './connection-calls.js';
 import { handlerError } from './handler-error.js';
 import { HandlerOutput } from './handler-output.js';
 import type { JobCall } from './job-call.js';
 import { throwIfRevoked } from './revocation.js';
 import { checkInput, checkOutput } from './schemas.js';
+import type { ServerCall } from './server-call.js';
 
 /** Receives each reply, and fails the call if it throws. */
 export type LocalReceiver = (message: unknown, isOfStream: boolean) => void;

@@ -4,7 +4,9 @@ import type { MethodRef } from '../caller.js';
 import { FAIRNESS_HEADER, NO_KEY } from '../fairness-key.js';
 import type { Headers } from '../service.js';
 import { SLOT_HEADER, SlotOutbox, type SlotRequest } from '../slot-service.js';
-import { type CallOrigin, type CallServer, ConnectionCalls } from './connection-calls.js';
+import { admit } from './admission.js';
+import type { CallOrigin, CallServer } from './call-server.js';
+import { ConnectionCalls } from './connection-calls.js';
 import { handlerError } from './handler-error.js';
 import { JobCall } from './job-call.js';
 import { LocalCall, type LocalReceiver } from './local-call.js';
@@ -48,7 +50,7 @@ export class LocalCalls {
   /** The methods of the application, under their current and earlier names. */
   get methods(): MethodRef[] {
     return this.server.methods.all
-      .filter(({ right }) => right !== undefined)
+      .filter(({ isInternal }) => !isInternal)
       .map(({ calledName, definition }) => ({ name: calledName, definition }));
   }
 
@@ -88,7 +90,7 @@ export class LocalCalls {
     if (slot !== undefined) all[SLOT_HEADER] = String(slot);
     if (fairnessKey !== undefined) all[FAIRNESS_HEADER] = fairnessKey;
     const head = { sentMs: Number.NaN, methodName: method, methodNumber: 0, timeoutMs, headers: all, payloadStart: 0 };
-    const call = this.calls.admit({ isNested: false, ...head }, 0, 'data', request.isChild);
+    const call = admit(this.calls, { isNested: false, ...head }, 0, 'data', request.isChild);
     call.peer = request.peer;
     this.calls.takeSlot(call);
     const job = new JobCall(request, () => this.accessError(request));

@@ -41,9 +41,9 @@ export interface ServedMethod {
    * the cluster's internal methods.
    */
   readonly isOfUsers: boolean;
-  /**
-   * The permission that callers need; `undefined` for the framework's own methods, whose handlers check it themselves.
-   */
+  /** Whether it is one of the framework's own methods. @internal */
+  readonly isInternal: boolean;
+  /** The permission that callers need; `undefined` for internal methods, whose handlers check it themselves. */
   readonly right: string | undefined;
   /** How its replies are compressed, for clients that support it. */
   readonly compression: CompressionPolicy;
@@ -115,6 +115,7 @@ export class MethodTable {
           handlers: { running: 0 },
           running: runningOf?.(fullName),
           compression: policy,
+          isInternal,
           isOfUsers: !isInternal || definition.forUsers === true,
           right: isInternal ? undefined : `call:${fullName}`,
           ...intercepted(isInternal ? [] : interceptors, handler, ref),

@@ -11,13 +11,14 @@ import { Backlog } from './backlog.js';
 import { CallSlots } from './call-slots.js';
 import { CallStopper } from './call-stopper.js';
 import { ServerConnection } from './connection.js';
-import type { ConnectionCalls, ServerCall } from './connection-calls.js';
+import type { ConnectionCalls } from './connection-calls.js';
 import { DrainSignals } from './drain-signals.js';
 import { FailureLog } from './failure-log.js';
 import { asRejection } from './handler-error.js';
 import { MethodTable } from './method-table.js';
 import { misspeltOptions } from './misspelt-options.js';
 import type { ServerCounters, ServerLimits, ServerOptions } from './options.js';
+import type { ServerCall } from './server-call.js';
 import { SlotGrants } from './slot-grants.js';
 import { unfinishedCalls } from './unfinished-calls.js';
 

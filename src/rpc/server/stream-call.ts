@@ -22,8 +22,9 @@ import { beginFrame, endFrame, FRAME, streamLengthMax, UNDECIDED_CLASS, writeEmp
 import { type FrameFault, type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
 import { readCallHead } from '../wire/head-reader.js';
 import { ACCEPT_FEATURE, HEARTBEAT_FEATURE } from '../wire/hello.js';
+import { admit } from './admission.js';
 import type { StoppableCall } from './call-stopper.js';
-import type { ConnectionCalls, ServerCall } from './connection-calls.js';
+import type { ConnectionCalls } from './connection-calls.js';
 import { backlogFor, DeferredCall } from './deferred-call.js';
 import { endedByCaller, handlerError, outputError } from './handler-error.js';
 import { HandlerOutput } from './handler-output.js';
@@ -31,6 +32,7 @@ import type { Heartbeats } from './heartbeats.js';
 import { writeHeadersOf } from './lane.js';
 import { throwIfRevoked } from './revocation.js';
 import { checkInput, checkOutput } from './schemas.js';
+import type { ServerCall } from './server-call.js';
 import { StreamInput } from './stream-input.js';
 import { checkAndHandle } from './unary-calls.js';
 
@@ -195,7 +197,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   /** Whether the handler loses its unread messages when the call is stopped with this error. */
   private discardsInputs({ reason }: RpcError): boolean {
     // What has arrived before a connection was lost is still delivered, because the caller has not withdrawn it.
-    if (reason === 'CONNECTION_LOST' || this.call?.served.right === undefined) return false;
+    if (reason === 'CONNECTION_LOST' || this.call?.served.isInternal !== false) return false;
     // No option delays a revocation.
     return reason === 'FORBIDDEN' || this.calls.server.limits.discardOnAbort !== false;
   }
@@ -204,7 +206,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     this.timer?.cancel();
     this.timer = undefined;
     const { server, peerCalls } = this.calls;
-    const call = this.calls.admit(readCallHead(flags, bytes, start, end), callId, this.trafficClass);
+    const call = admit(this.calls, readCallHead(flags, bytes, start, end), callId, this.trafficClass);
     const { served } = call;
     try {
       if (served.isOfUsers) this.calls.takeStream(call);
@@ -484,13 +486,13 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   }
 
   private callHandler(call: ServerCall, input: unknown): unknown {
-    const { handler, right, definition } = call.served;
+    const { handler, isInternal, definition } = call.served;
     const { clock, backlog, failureLog } = this.calls.server;
     // The caller decides how long after the head its message arrives.
     throwIfRevoked(call);
     const beforeMs = clock.nowMs();
     const output = definition.kind === 'unary' ? checkAndHandle(call, failureLog, input) : handler(input, call);
-    if (right !== undefined) backlog.onHandlerReturned(clock.nowMs() - beforeMs);
+    if (!isInternal) backlog.onHandlerReturned(clock.nowMs() - beforeMs);
     return output;
   }
 

@@ -5,7 +5,8 @@ import { ReceiveWindow } from '../messages/flow/receive-window.js';
 import { stalestOf } from '../messages/flow/receive-windows.js';
 import { messageBytes, readPayload } from '../messages/payload.js';
 import { MessageQueue } from '../messages/queue.js';
-import { COUNTED_BYTES, type ConnectionCalls, type ServerCall } from './connection-calls.js';
+import { COUNTED_BYTES, type ConnectionCalls } from './connection-calls.js';
+import type { ServerCall } from './server-call.js';
 
 /**
  * The messages that a handler reads, and their memory. They use the node's memory for waiting messages, so that paused handlers

@@ -8,8 +8,9 @@ import { isThenable, PendingAnswer } from '../pending-answer.js';
 import { isRedirect } from '../sharding.js';
 import { readCallHead } from '../wire/head-reader.js';
 import { countedBytes, type EncodedMessage, joinedMessage } from '../wire/message.js';
+import { admit } from './admission.js';
 import type { StoppableCall } from './call-stopper.js';
-import type { ConnectionCalls, ServerCall } from './connection-calls.js';
+import type { ConnectionCalls } from './connection-calls.js';
 import { backlogFor, DeferredCall, type DeferredOutcome } from './deferred-call.js';
 import type { FailureLog } from './failure-log.js';
 import { handlerError, outputError } from './handler-error.js';
@@ -18,6 +19,7 @@ import { LargeReply } from './large-reply.js';
 import type { MethodBacklog } from './method-backlog.js';
 import { type ServedMethod, unlessAbandoned } from './method-table.js';
 import { checkInput, checkOutput } from './schemas.js';
+import type { ServerCall } from './server-call.js';
 
 /** Runs the unary calls that arrive on a connection's lanes and answers each exactly once. */
 export class UnaryCalls {
@@ -38,7 +40,7 @@ export class UnaryCalls {
     try {
       const head = readCallHead(flags, bytes, start, end);
       payloadStart = head.payloadStart;
-      call = calls.admit(head, callId, lane.trafficClass);
+      call = admit(calls, head, callId, lane.trafficClass);
       const { kind } = call.served.definition;
       if (kind !== 'unary') throw RpcError.of('KIND_MISMATCH', `${call.method} is of kind ${kind}, not unary`);
     } catch (thrown) {
@@ -88,7 +90,7 @@ export class UnaryCalls {
       return;
     }
     // Internal methods run no code of the application.
-    if (call.served.right === undefined) this.run(lane, call, input);
+    if (call.served.isInternal) this.run(lane, call, input);
     else this.calls.server.rootContext.run(() => this.run(lane, call, input));
   }
 
@@ -142,7 +144,7 @@ export class UnaryCalls {
   private blockedMs({ served, startedMs }: ServerCall): number {
     const { clock, backlog } = this.calls.server;
     const blockedMs = served.timer.durationMs(startedMs, clock);
-    if (served.right !== undefined) backlog.onHandlerReturned(blockedMs);
+    if (!served.isInternal) backlog.onHandlerReturned(blockedMs);
     return blockedMs;
   }
 

@@ -4,7 +4,7 @@ import { Shard } from '../../../src/actors/shard.js';
 import { ShardMembership } from '../../../src/actors/shard-membership.js';
 import { ActorState } from '../../../src/actors/state/actor-state.js';
 import { Metadata, MetadataLease } from '../../../src/metadata/index.js';
-import { ServerCall } from '../../../src/rpc/server/connection-calls.js';
+import { ServerCall } from '../../../src/rpc/server/server-call.js';
 import { type Mutant, replace, replaceGetter } from '../mutation.js';
 import { Database } from './journal.js';
 import { simulateLiveness } from './liveness.js';

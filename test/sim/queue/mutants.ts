@@ -3,12 +3,15 @@ import { CallLoop } from '../../../src/client/calls/call-loop.js';
 import { KeyShares } from '../../../src/client/calls/queue/key-shares.js';
 import { QueueEntry } from '../../../src/client/calls/queue/subqueue.js';
 import type { RemoteWorker } from '../../../src/client/workers/remote-worker.js';
-import { ANY_SLOT, type SlotRequest } from '../../../src/rpc/index.js';
-import { ConnectionCalls, type ServerCall } from '../../../src/rpc/server/connection-calls.js';
+import { ANY_SLOT, SLOT_HEADER, type SlotRequest } from '../../../src/rpc/index.js';
+import { ConnectionCalls } from '../../../src/rpc/server/connection-calls.js';
 import { MethodCapacity } from '../../../src/rpc/server/method-slots.js';
 import type { ServedMethod } from '../../../src/rpc/server/method-table.js';
+import type { ServerCall } from '../../../src/rpc/server/server-call.js';
 import { SlotDemands } from '../../../src/rpc/server/slot-demands.js';
 import { SlotGrants } from '../../../src/rpc/server/slot-grants.js';
+import { UnaryCalls } from '../../../src/rpc/server/unary-calls.js';
+import { readCallHead } from '../../../src/rpc/wire/head-reader.js';
 import { type Mutant, replace } from '../mutation.js';
 
 export const QUEUE_MUTANTS: readonly Mutant[] = [
@@ -77,7 +80,18 @@ export const SHORT_CALL_MUTANTS: readonly Mutant[] = [
   {
     name: 'trusts a client that a vacated slot is still free',
     breaks: /limits hold/,
-    install: () => around(ConnectionCalls, 'claimSlot', (_calls, proceed, id: string) => id === ANY_SLOT || proceed()),
+    install: () =>
+      around(UnaryCalls, 'onRequest', (_unary, proceed, ...request: Parameters<UnaryCalls['onRequest']>) => {
+        const [_lane, flags, _callId, ...frame] = request;
+        if (readCallHead(flags, ...frame).headers?.[SLOT_HEADER] !== ANY_SLOT) return proceed();
+        // Only the first question, that of the admission, gets the wrong answer.
+        const restore = replace(MethodCapacity.prototype, 'isFreeFor', () => {
+          restore();
+          return true;
+        });
+        proceed();
+        return restore();
+      }),
   },
 ];
 

@@ -3,7 +3,7 @@ import { expect } from 'chai';
 import { silentLogger } from '../../../../src/base/index.js';
 import { RpcChannel, RpcServer } from '../../../../src/node/standalone.js';
 import { defineService, implement, serviceClient, unary } from '../../../../src/rpc/index.js';
-import type { ServerCall } from '../../../../src/rpc/server/connection-calls.js';
+import type { ServerCall } from '../../../../src/rpc/server/server-call.js';
 import { systemClock, systemRandom } from '../../../../src/system/index.js';
 import { until } from '../quic/support.js';
 import { closeTcpEndpoints, forward, tcpEndpoint, tcpServer } from './support.js';
