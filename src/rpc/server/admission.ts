@@ -9,6 +9,7 @@ import { unreadyError } from '../unready.js';
 import type { CallHead } from '../wire/head-reader.js';
 import type { ConnectionCalls } from './connection-calls.js';
 import type { ServedMethod } from './method-table.js';
+import { recordEnd } from './outcome.js';
 import { parseQueueHeader, QueueTimer } from './queue-timer.js';
 import { ServerCall } from './server-call.js';
 
@@ -95,10 +96,7 @@ function deductWait(calls: ConnectionCalls, call: ServerCall, sentMs: number): v
   if (waitedMs === 0 || !call.served.isOfUsers) return;
   call.waitedMs = waitedMs;
   call.deadlineMs -= waitedMs;
-  if (call.deadlineMs > call.startedMs) return;
-  calls.server.counters.callsShed++;
-  calls.server.grants.grantFree();
-  throw expiredError();
+  if (call.deadlineMs <= call.startedMs) shed(call, expiredError());
 }
 
 /**
@@ -115,9 +113,12 @@ function limitWait(calls: ConnectionCalls, call: ServerCall, header: string | un
   if (limitMs === 0 || limitMs === Number.POSITIVE_INFINITY) return;
   call.queueTimer = new QueueTimer(calls, call, limitMs, (sent?.waitedMs ?? 0) + call.waitedMs);
   const error = call.queueTimer.overdueError();
-  if (error === undefined) return;
-  calls.server.counters.callsShed++;
-  calls.server.grants.grantFree();
+  if (error !== undefined) shed(call, error);
+}
+
+function shed(call: ServerCall, error: RpcError): never {
+  recordEnd(call, 'shed', error);
+  call.connectionCalls.server.grants.grantFree();
   throw error;
 }
 

@@ -214,6 +214,7 @@ export class ConnectionCalls implements MessageReceiver {
   startHandler(call: ServerCall): void {
     if (call.hasHandler || !call.served.isWork) return;
     call.hasHandler = true;
+    call.hasStarted = true;
     this.runningHandlers += 1;
     this.server.countHandler(1, call.trafficClass);
     call.served.handlers.running += 1;

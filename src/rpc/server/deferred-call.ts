@@ -5,6 +5,7 @@ import { requireReady } from './admission.js';
 import type { BackloggedCall } from './backlog-flows.js';
 import type { ConnectionCalls } from './connection-calls.js';
 import type { MethodBacklog } from './method-backlog.js';
+import { recordEnd } from './outcome.js';
 import type { ServerCall } from './server-call.js';
 
 /** An admitted call that waits in the server's backlog. Meanwhile it counts against no limit but its method's `concurrency`. */
@@ -76,7 +77,7 @@ export class DeferredCall implements BackloggedCall {
   }
 
   reject(error: RpcError): void {
-    if (this.isAwaited()) this.source.server.counters.callsShed++;
+    if (this.isAwaited()) recordEnd(this.call, 'shed', error);
     this.outcome.reject(error);
   }
 }

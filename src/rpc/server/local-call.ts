@@ -1,10 +1,10 @@
 import { pause, RpcError } from '../../base/index.js';
 import { NO_KEY } from '../fairness-key.js';
-import { isRedirect } from '../sharding.js';
 import type { ConnectionCalls } from './connection-calls.js';
 import { handlerError } from './handler-error.js';
 import { HandlerOutput } from './handler-output.js';
 import type { JobCall } from './job-call.js';
+import { recordEnd } from './outcome.js';
 import { throwIfRevoked } from './revocation.js';
 import { checkInput, checkOutput } from './schemas.js';
 import type { ServerCall } from './server-call.js';
@@ -68,14 +68,11 @@ export class LocalCall {
     const { server } = this.calls;
     try {
       await this.execute(input, receive);
-      server.counters.callsSucceeded++;
-      call.served.calls.succeeded('data', server.clock.nowMs() - call.startedMs);
+      recordEnd(call, 'succeeded');
     } catch (thrown) {
       this.thrown = thrown;
       const error = call.done ? RpcError.from(call.signal.reason) : handlerError(thrown, call, server.failureLog);
-      if (call.done) server.counters.callsCancelled++;
-      else if (!isRedirect(error)) server.countFailure('data');
-      if (!isRedirect(error)) call.served.calls.failed('data', error, server.clock.nowMs() - call.startedMs);
+      recordEnd(call, call.done ? 'stopped' : 'failed', error);
       throw error;
     } finally {
       this.release();

@@ -48,6 +48,10 @@ export class ServerCall implements CallContext {
    */
   messageBytes = 0;
   countedBytes = 0;
+  /** Whether the metrics have counted its start, and its end. */
+  hasStarted = false;
+  isEndRecorded = false;
+  isOnStream = false;
   /** The call has been answered, or the caller has stopped waiting. */
   done = false;
   /** Why the caller has stopped waiting. */
@@ -237,6 +241,7 @@ interface CallConnection {
   readonly unsentBytes: number;
   setWaiting(call: ServerCall, isWaiting: boolean): void;
   chargeTo(call: ServerCall, fingerprint: string): void;
+  reportForbidden(method: string, error: RpcError): void;
 }
 
 const NO_HEADERS: Headers = Object.freeze({});

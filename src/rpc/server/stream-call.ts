@@ -16,7 +16,6 @@ import { MessageWriter } from '../messages/writer.js';
 import { movedError } from '../moved.js';
 import { expiredError, isShed, overloaded } from '../overload/errors.js';
 import type { AnyMethod, MethodKind } from '../service.js';
-import { isRedirect } from '../sharding.js';
 import { writeErrorBody } from '../wire/error-writer.js';
 import { beginFrame, endFrame, FRAME, streamLengthMax, UNDECIDED_CLASS, writeEmptyFrame } from '../wire/frame.js';
 import { type FrameFault, type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
@@ -30,6 +29,7 @@ import { endedByCaller, handlerError, outputError } from './handler-error.js';
 import { HandlerOutput } from './handler-output.js';
 import type { Heartbeats } from './heartbeats.js';
 import { writeHeadersOf } from './lane.js';
+import { type Ending, recordEnd } from './outcome.js';
 import { throwIfRevoked } from './revocation.js';
 import { checkInput, checkOutput } from './schemas.js';
 import type { ServerCall } from './server-call.js';
@@ -174,7 +174,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     if (this.answered) return;
     const { call } = this;
     if (call !== undefined) {
-      if (!call.done) this.calls.server.counters[isShed(error) ? 'callsShed' : 'callsCancelled']++;
+      recordEnd(call, 'stopped', error);
       this.calls.forget(call.callId, this);
       this.abortHandler(call, error);
     }
@@ -232,6 +232,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     this.deadlineMs = call.deadlineMs;
     this.reader.setLengthMax(streamLengthMax(server.limits.messageBytesMax));
     this.call = call;
+    call.isOnStream = true;
     const policy = this.calls.compression(served);
     const compression = policy && compressionOf(policy, served.definition);
     const { kind } = served.definition;
@@ -351,14 +352,13 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       server.backlog.add(backlog, new DeferredCall(calls, call, call.messageBytes, { start, reject }));
     } else if (call.remainingMs() === 0) {
       // The message has arrived after its head, and a busy event loop delays the timer of the deadline.
-      server.counters.callsShed++;
-      this.rejectUnstarted(expiredError());
+      this.rejectUnstarted(expiredError(), 'shed');
     } else start();
   }
 
-  private rejectUnstarted(error: RpcError): void {
+  private rejectUnstarted(error: RpcError, ending?: Ending): void {
     this.started = false;
-    this.answerError(error);
+    this.answerError(error, ending);
   }
 
   /** @throws RpcError `OVERLOADED` */
@@ -443,7 +443,6 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
         // A handler usually reacts to a cancellation by throwing, which is not a failure.
         if (this.answered || this.isAnswerPending) return;
         const failure = handlerError(error, call, this.calls.server.failureLog);
-        if (isShed(failure) && !failure.maybeExecuted) this.calls.server.counters.callsShed++;
         this.answerWhenWritten(() => this.answerError(failure));
       },
     );
@@ -544,8 +543,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     this.answered = true;
     call.done = true;
     this.calls.forget(call.callId, this);
-    this.calls.server.counters.callsSucceeded++;
-    call.served.calls.succeeded(this.trafficClass, this.calls.server.clock.nowMs() - call.startedMs);
+    recordEnd(call, 'succeeded');
     const mark = beginFrame(this.stream.out, FRAME.END, 0, call.callId);
     const at = this.stream.out.reserve(2);
     this.stream.out.bytes.writeUInt16BE(this.calls.server.load, at);
@@ -554,7 +552,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     this.closeStream();
   }
 
-  private answerError(error: RpcError): void {
+  private answerError(error: RpcError, ending: Ending = 'failed'): void {
     this.timer?.cancel();
     if (!this.started) this.finish();
     if (this.answered) return;
@@ -562,13 +560,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     const { call } = this;
     if (call !== undefined) {
       this.calls.forget(call.callId, this);
-      // A stream that continues at another server has not failed.
-      const hasMoved =
-        isRedirect(error) || (error.reason === 'ACTOR_LOST' && call.served.definition.resume !== undefined);
-      if (!call.done && !hasMoved) this.calls.server.countFailure(this.trafficClass);
-      if (error.reason !== 'DRAINING' && !hasMoved)
-        call.served.calls.failed(this.trafficClass, error, this.calls.server.clock.nowMs() - call.startedMs);
-      this.calls.reportForbidden(call.method, error);
+      recordEnd(call, ending, error);
       this.abortHandler(call, error);
     }
     this.inputs?.queue.finish(error);
@@ -614,7 +606,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     }
     const failure = error.asMaybeExecuted();
     this.answerWhenWritten(() => this.answerError(failure));
-    if (!call.done) this.calls.server.countFailure(this.trafficClass);
+    recordEnd(call, 'failed', failure);
     this.abortHandler(call, failure);
     this.inputs?.queue.finish(failure);
     this.writer.releaseProducer();

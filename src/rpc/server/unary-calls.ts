@@ -5,7 +5,6 @@ import type { FlowControl } from '../messages/flow/flow-control.js';
 import { type CompressionAlgorithm, compressMessage, type Payload, tooLarge } from '../messages/payload.js';
 import { expiredError, isShed } from '../overload/errors.js';
 import { isThenable, PendingAnswer } from '../pending-answer.js';
-import { isRedirect } from '../sharding.js';
 import { readCallHead } from '../wire/head-reader.js';
 import { countedBytes, type EncodedMessage, joinedMessage } from '../wire/message.js';
 import { admit } from './admission.js';
@@ -17,7 +16,8 @@ import { handlerError, outputError } from './handler-error.js';
 import { bodyBytes, type ServerLane } from './lane.js';
 import { LargeReply } from './large-reply.js';
 import type { MethodBacklog } from './method-backlog.js';
-import { type ServedMethod, unlessAbandoned } from './method-table.js';
+import { unlessAbandoned } from './method-table.js';
+import { recordEnd } from './outcome.js';
 import { checkInput, checkOutput } from './schemas.js';
 import type { ServerCall } from './server-call.js';
 
@@ -102,12 +102,13 @@ export class UnaryCalls {
   }
 
   private run(lane: ServerLane, call: ServerCall, input: unknown): void {
-    const { definition } = call.served;
+    const { output: schema } = call.served.definition;
     this.calls.takeSlot(call);
     let output: unknown;
     try {
       output = checkAndHandle(call, this.calls.server.failureLog, input);
-      if (definition.output !== undefined) output = checkResult(definition.output, output);
+      if (schema !== undefined)
+        output = isThenable(output) ? output.then((value) => checkOutput(schema, value)) : checkOutput(schema, output);
     } catch (error) {
       this.record(call, this.blockedMs(call));
       this.fail(lane, call, error);
@@ -223,8 +224,7 @@ export class UnaryCalls {
       return;
     }
     call.done = true;
-    calls.server.counters.callsSucceeded++;
-    call.served.calls.succeeded(lane.trafficClass, call.durationMs);
+    recordEnd(call, 'succeeded', undefined, call.durationMs);
   }
 
   private fail(lane: ServerLane, call: ServerCall, thrown: unknown): void {
@@ -235,12 +235,7 @@ export class UnaryCalls {
 
   private answerError(lane: ServerLane, call: ServerCall, error: RpcError): void {
     call.done = true;
-    if (isShed(error) && !error.maybeExecuted) this.calls.server.counters.callsShed++;
-    if (!isRedirect(error)) {
-      this.calls.server.countFailure(lane.trafficClass);
-      call.served.calls.failed(lane.trafficClass, error, call.durationMs);
-    }
-    this.calls.reportForbidden(call.method, error);
+    recordEnd(call, 'failed', error, call.durationMs);
     lane.error(call.callId, this.calls.server.load, error, this.calls.dialect, this.calls.isIdle, call.errorHeaders);
   }
 
@@ -250,8 +245,7 @@ export class UnaryCalls {
     this.calls.forget(call.callId, stoppable);
     if (call.done) return;
     call.abort(error);
-    this.calls.server.counters[isShed(error) ? 'callsShed' : 'callsCancelled']++;
-    call.served.calls.failed(lane.trafficClass, error, this.calls.server.clock.nowMs() - call.startedMs);
+    recordEnd(call, 'stopped', error);
     if (!this.calls.closed) lane.error(call.callId, this.calls.server.load, error, this.calls.dialect, false);
   }
 }
@@ -292,8 +286,4 @@ export function checkAndHandle(call: ServerCall, log: FailureLog, input: unknown
 
 function handleLater(call: ServerCall, checked: Promise<unknown>): Promise<unknown> {
   return checked.then((value) => unlessAbandoned(call.served.handler)(value, call));
-}
-
-function checkResult(schema: NonNullable<ServedMethod['definition']['output']>, output: unknown): unknown {
-  return isThenable(output) ? output.then((value) => checkOutput(schema, value)) : checkOutput(schema, output);
 }
