@@ -22,7 +22,7 @@ function recordError(call: ServerCall, ending: Ending, error: RpcError, duration
   const { connectionCalls, served, trafficClass, hasStarted } = call;
   const { server } = connectionCalls;
   const isJob = call.jobCall !== undefined;
-  const isStream = call.isOnStream;
+  const isStream = served.definition.kind !== 'unary' && !isJob;
   const wasShed = ending === 'shed' || (!isJob && isShed(error) && !error.maybeExecuted);
   if (wasShed) server.counters.callsShed++;
   if (!hasStarted && ending === 'shed') return;

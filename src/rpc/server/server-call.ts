@@ -51,7 +51,6 @@ export class ServerCall implements CallContext {
   /** Whether the metrics have counted its start, and its end. */
   hasStarted = false;
   isEndRecorded = false;
-  isOnStream = false;
   /** The call has been answered, or the caller has stopped waiting. */
   done = false;
   /** Why the caller has stopped waiting. */

@@ -232,7 +232,6 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     this.deadlineMs = call.deadlineMs;
     this.reader.setLengthMax(streamLengthMax(server.limits.messageBytesMax));
     this.call = call;
-    call.isOnStream = true;
     const policy = this.calls.compression(served);
     const compression = policy && compressionOf(policy, served.definition);
     const { kind } = served.definition;
