@@ -17,6 +17,7 @@ import type { CallStopper, StoppableCall } from './call-stopper.js';
 import type { CallerClock } from './caller-clock.js';
 import { asRejection, endedByCaller } from './handler-error.js';
 import type { ServedMethod } from './method-table.js';
+import { recordStart } from './outcome.js';
 import type { ServerCall } from './server-call.js';
 
 /**
@@ -214,7 +215,7 @@ export class ConnectionCalls implements MessageReceiver {
   startHandler(call: ServerCall): void {
     if (call.hasHandler || !call.served.isWork) return;
     call.hasHandler = true;
-    call.hasStarted = true;
+    if (call.served.definition.kind !== 'unary') recordStart(call);
     this.runningHandlers += 1;
     this.server.countHandler(1, call.trafficClass);
     call.served.handlers.running += 1;

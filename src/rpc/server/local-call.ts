@@ -4,7 +4,7 @@ import type { ConnectionCalls } from './connection-calls.js';
 import { handlerError } from './handler-error.js';
 import { HandlerOutput } from './handler-output.js';
 import type { JobCall } from './job-call.js';
-import { recordEnd } from './outcome.js';
+import { recordEnd, recordStart } from './outcome.js';
 import { throwIfRevoked } from './revocation.js';
 import { checkInput, checkOutput } from './schemas.js';
 import type { ServerCall } from './server-call.js';
@@ -32,6 +32,7 @@ export class LocalCall {
     this.call = call;
     this.job = job;
     call.jobCall = job;
+    recordStart(call);
     this.ended = calls.server.rootContext.run(() => this.run(input, receive));
   }
 

@@ -3,8 +3,17 @@ import { isShed } from '../overload/errors.js';
 import { isRedirect } from '../sharding.js';
 import type { ServerCall } from './server-call.js';
 
-/** `shed` comes before the handler; `stopped` comes from outside the call, as a deadline does. */
+/** A call is `shed` before its handler, and `stopped` from outside, as by its deadline. */
 export type Ending = 'succeeded' | 'failed' | 'shed' | 'stopped';
+
+/** Counts the start of a call, once. A unary call starts after the backlog, and a stream when it takes its slot. */
+export function recordStart(call: ServerCall): void {
+  if (call.hasStarted || !call.served.isWork) return;
+  call.hasStarted = true;
+  const { counters } = call.connectionCalls.server;
+  counters.callsStarted++;
+  counters[STARTED[call.trafficClass]]++;
+}
 
 /** Counts and audits the end of a call. Only its first ending counts. The duration defaults to the time since its start. */
 export function recordEnd(call: ServerCall, ending: Ending, error?: RpcError, handlerMs?: number): void {
@@ -23,9 +32,12 @@ function recordError(call: ServerCall, ending: Ending, error: RpcError, duration
   const { server } = connectionCalls;
   const isJob = call.jobCall !== undefined;
   const isStream = served.definition.kind !== 'unary' && !isJob;
-  const wasShed = ending === 'shed' || (!isJob && isShed(error) && !error.maybeExecuted);
+  const isUnstarted = !hasStarted && (!isStream || ending === 'shed');
+  const hasExpired = isUnstarted && error.reason === 'DEADLINE';
+  const wasShed = ending === 'shed' || hasExpired || (!isJob && isShed(error) && !error.maybeExecuted);
   if (wasShed) server.counters.callsShed++;
-  if (!hasStarted && ending === 'shed') return;
+  // A call that never started has no outcome. Whatever rejects it counts and audits that.
+  if (isUnstarted) return;
   const resumesElsewhere = isStream && error.reason === 'ACTOR_LOST' && served.definition.resume !== undefined;
   if (ending === 'stopped' && !wasShed) server.counters.callsCancelled++;
   if (isRedirect(error) || resumesElsewhere) return;
@@ -36,3 +48,5 @@ function recordError(call: ServerCall, ending: Ending, error: RpcError, duration
   if (isStream && (hasReaderLeft || error.reason === 'DRAINING')) return;
   served.calls.failed(trafficClass, error, durationMs);
 }
+
+const STARTED = { control: 'controlCallsStarted', data: 'dataCallsStarted', bulk: 'bulkCallsStarted' } as const;

@@ -306,10 +306,7 @@ export class CompleteRpcServer {
   /** Counts a handler that starts (1) or has ended (-1). @deprecated Internal. @hidden */
   countHandler(by: 1 | -1, trafficClass: TrafficClass): void {
     this.slots.countHandler(by, trafficClass);
-    if (by === 1) {
-      this.counters.callsStarted++;
-      this.counters[STARTED[trafficClass]]++;
-    } else this.wakeIfIdle();
+    if (by === -1) this.wakeIfIdle();
   }
 
   /** @internal */
@@ -344,7 +341,6 @@ export class CompleteRpcServer {
 
 const LINGER_POLL_MS = 10;
 const FAILED = { control: 'controlCallsFailed', data: 'dataCallsFailed', bulk: 'bulkCallsFailed' } as const;
-const STARTED = { control: 'controlCallsStarted', data: 'dataCallsStarted', bulk: 'bulkCallsStarted' } as const;
 
 /** Returns as many names as fit into the hello alongside its other fields. The other methods are called by name. */
 function namesThatFit(names: readonly string[]): string[] {

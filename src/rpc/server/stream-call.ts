@@ -181,7 +181,8 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     if (this.discardsInputs(error)) this.inputs?.queue.abort(error);
     else if (error.reason === 'CONNECTION_LOST') this.inputs?.queue.finish(error);
     else this.inputs?.queue.cutShort(error);
-    if (error.reason === 'DEADLINE' || isShed(error)) this.answerError(error);
+    if (error.reason === 'DEADLINE' && call?.hasStarted === false) this.answerError(expiredError());
+    else if (error.reason === 'DEADLINE' || isShed(error)) this.answerError(error);
     else if (error.reason === 'FORBIDDEN' || error.reason === 'DRAINING') this.rejectInput(error);
     else {
       this.answered = true;
@@ -306,7 +307,8 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   /** Handles the message that the handler needs in order to start: the only one, or the request that precedes a stream. */
   private onRequest(call: ServerCall, message: unknown): void {
     const { kind, streamRequest, input } = call.served.definition;
-    // As on a lane, the schema of a unary call runs after the backlog.
+    // As on a lane, a unary call needs its permission when its request has arrived, and its schema runs after the backlog.
+    if (kind === 'unary') this.calls.requireAccess(call.served);
     const checked = kind === 'unary' ? message : this.validate(call, streamRequest ?? input, message);
     if (!isPromise(checked)) {
       this.startOrDefer(call, checked);
@@ -386,7 +388,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
 
   /** Rejects the call when its first message stalls, or has taken too long since `startMs`. */
   private watchProgress(startMs: number): void {
-    const { clock, limits } = this.calls.server;
+    const { clock, limits, counters } = this.calls.server;
     // A message that has not begun may be queued at the client, behind those of its other calls.
     const mayBeQueued = this.reader.pendingBytes === 0 && !this.flow.memory.isPeerUncontrolled;
     const receivedBytes = (): number => this.receivedBytes + (mayBeQueued ? this.probes.receivedBytes : 0);
@@ -395,9 +397,10 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       const isInTime = clock.nowMs() < startMs + LIMITS.messageMsMax;
       if (isInTime && receivedBytes() >= enoughBytes) {
         if (!this.yieldSlot()) this.watchProgress(startMs);
-      } else if (mayBeQueued)
+      } else if (mayBeQueued) {
+        counters.refusedOverload++;
         this.rejectInput(overloaded('its message waited too long to be sent', limits.retryAfterMs));
-      else this.reject('its message did not arrive in time');
+      } else this.reject('its message did not arrive in time');
     };
     this.timer = stallTolerantTimer(clock, LIMITS.messageStallMsMax, check);
   }
@@ -559,6 +562,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     const { call } = this;
     if (call !== undefined) {
       this.calls.forget(call.callId, this);
+      if (!call.hasStarted && error.reason === 'MESSAGE_UNDECODABLE') this.calls.server.counters.refusedUndecodable++;
       recordEnd(call, ending, error);
       this.abortHandler(call, error);
     }
@@ -580,11 +584,12 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   }
 
   private faultError(fault: FrameFault): RpcError {
-    const { limits } = this.calls.server;
+    const { limits, counters } = this.calls.server;
     switch (fault) {
       case 'tooLong':
         return RpcError.of('MESSAGE_TOO_LARGE', `a message is larger than ${limits.messageBytesMax} bytes`);
       case 'overBudget':
+        counters.refusedOverload++;
         return this.flow.memory.reject('partially received messages', { retryAfterMs: limits.retryAfterMs });
       default:
         return RpcError.of('MESSAGE_UNDECODABLE', `the call’s stream is ${fault}`);

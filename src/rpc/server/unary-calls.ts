@@ -3,7 +3,7 @@ import { encodeFor } from '../messages/encoding.js';
 import { SMALL_MESSAGE_BYTES } from '../messages/flow/connection-memory.js';
 import type { FlowControl } from '../messages/flow/flow-control.js';
 import { type CompressionAlgorithm, compressMessage, type Payload, tooLarge } from '../messages/payload.js';
-import { expiredError, isShed } from '../overload/errors.js';
+import { expiredError } from '../overload/errors.js';
 import { isThenable, PendingAnswer } from '../pending-answer.js';
 import { readCallHead } from '../wire/head-reader.js';
 import { countedBytes, type EncodedMessage, joinedMessage } from '../wire/message.js';
@@ -17,7 +17,7 @@ import { bodyBytes, type ServerLane } from './lane.js';
 import { LargeReply } from './large-reply.js';
 import type { MethodBacklog } from './method-backlog.js';
 import { unlessAbandoned } from './method-table.js';
-import { recordEnd } from './outcome.js';
+import { recordEnd, recordStart } from './outcome.js';
 import { checkInput, checkOutput } from './schemas.js';
 import type { ServerCall } from './server-call.js';
 
@@ -70,9 +70,8 @@ export class UnaryCalls {
         call.done = true;
       },
       stop: (error) => {
-        if (error.reason === 'DEADLINE') deferred.reject(expiredError());
-        else if (isShed(error)) deferred.reject(error);
-        else waiting.reject(error);
+        recordEnd(call, 'stopped', error);
+        waiting.reject(error.reason === 'DEADLINE' ? expiredError() : error);
       },
     };
     const deferred = new DeferredCall(calls, call, message.length, waiting);
@@ -277,9 +276,10 @@ class AsyncUnaryCall implements StoppableCall, Settle {
   }
 }
 
-/** Passes the request of a unary call, of any size, through its schema to its handler. */
+/** Starts a unary call of any size: passes its request through its schema to its handler. */
 export function checkAndHandle(call: ServerCall, log: FailureLog, input: unknown): unknown {
   const { definition, handler } = call.served;
+  recordStart(call);
   const checked = checkInput(call, log, definition.input, input);
   return isPromise(checked) ? handleLater(call, checked) : handler(checked, call);
 }
