@@ -437,6 +437,8 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       () => {
         this.measure(call, kind);
         this.finish();
+        // As on a lane, a unary call has succeeded even if its reply still waits for room.
+        if (kind === 'unary') recordEnd(call, 'succeeded');
         this.answerWhenWritten(() => this.answerEnd(call));
       },
       (error: unknown) => {

@@ -16,6 +16,13 @@ describe('the end of a call on a worker', () => {
     for (const [name, event] of Object.entries(EVENTS)) cells.set(name, await transcribe(event));
   });
 
+  it('does not depend on the size of a unary request', () => {
+    for (const [event, row] of cells) {
+      const columns = (size: string) => [...row].filter(([kind]) => kind.startsWith(size)).map(([, cell]) => cell);
+      expect(columns('large'), event).to.deep.equal(columns('small')).and.have.length.above(2);
+    }
+  });
+
   it('logs the exception of a schema or handler once, and hides it from the caller', () => {
     const rows = [...cells].filter(([event]) => /(schema|handler) (throws|rejects)/.test(event));
     expect(rows).to.have.length(6);
