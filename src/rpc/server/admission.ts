@@ -28,7 +28,11 @@ export function admit(
   isChild = false,
 ): ServerCall {
   const { server } = calls;
-  requireTrust(calls);
+  if (calls.origin.standing === 'untrusted') {
+    // Clients retry this reason, and their next connection may have a new certificate.
+    const cause = 'no longer trusts the authority of the certificate with which this connection began';
+    throw RpcError.of('NOT_CONNECTED', `${server.identity.id} ${cause}`);
+  }
   const served = server.methods.find(methodName, methodNumber);
   if (served === undefined) {
     server.counters.refusedUnknownMethod++;
@@ -59,7 +63,7 @@ export function admit(
   const hasQueueHeaders = slotId !== undefined || key !== NO_KEY || budget !== undefined;
   const ownHeaders = hasQueueHeaders ? withoutQueueHeaders(headers as Headers) : headers;
   const call = new ServerCall(calls, served, callId, trafficClass, timeoutMs, ownHeaders);
-  if (Number.isFinite(sentMs)) deductWait(calls, call, sentMs);
+  deductWait(calls, call, sentMs);
   if (budget !== undefined || served.definition.queueTimeoutMs !== undefined) limitWait(calls, call, budget);
   if (key !== NO_KEY) call.fairnessKey = key;
   capacity?.count(1, calls.peer.fingerprint, key);
@@ -78,20 +82,13 @@ export function requireReady(calls: ConnectionCalls, { isInternal, definition }:
   throw unreadyError(unready);
 }
 
-/** @throws RpcError `NOT_CONNECTED`, which clients retry, because their next connection may have a new certificate */
-function requireTrust(calls: ConnectionCalls): void {
-  if (calls.origin.standing !== 'untrusted') return;
-  const cause = 'no longer trusts the authority of the certificate with which this connection began';
-  throw RpcError.of('NOT_CONNECTED', `${calls.server.identity.id} ${cause}`);
-}
-
 /**
  * Shortens the deadline of a call by the time that its request has waited in buffers.
  *
  * @throws RpcError `DEADLINE` if no time is left; the rejection is counted
  */
 function deductWait(calls: ConnectionCalls, call: ServerCall, sentMs: number): void {
-  const waitedMs = calls.callerClock?.waitedMs(sentMs, call.startedMs) ?? 0;
+  const waitedMs = Number.isFinite(sentMs) ? (calls.callerClock?.waitedMs(sentMs, call.startedMs) ?? 0) : 0;
   // Internal calls, such as a lease renewal, are useful even if they are late.
   if (waitedMs === 0 || !call.served.isOfUsers) return;
   call.waitedMs = waitedMs;

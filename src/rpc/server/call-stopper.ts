@@ -54,8 +54,6 @@ export interface StoppableCall {
   readonly call?: CallState | undefined;
   /** The permission that the call needs to keep running. `undefined` for calls that may finish without it. */
   readonly streamPermission?: string | undefined;
-  /** Whether its caller continues it at another server when it is stopped. */
-  readonly isResumable?: boolean;
   /** Whether a drain stops it instead of waiting for it. @internal */
   readonly isStoppedByDrain?: boolean;
   /** As in its method's definition. @internal */

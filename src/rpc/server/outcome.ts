@@ -36,12 +36,13 @@ function recordError(call: ServerCall, ending: Ending, error: RpcError, duration
   const hasExpired = isUnstarted && error.reason === 'DEADLINE';
   const wasShed = ending === 'shed' || hasExpired || (!isJob && isShed(error) && !error.maybeExecuted);
   if (wasShed) server.counters.callsShed++;
-  // A call that never started has no outcome. Whatever rejects it counts and audits that.
+  if (isUnstarted && error.reason === 'MESSAGE_UNDECODABLE') server.counters.refusedUndecodable++;
+  // A call that never started has no outcome. Any other check that rejects it counts and audits that itself.
   if (isUnstarted) return;
   const resumesElsewhere = isStream && error.reason === 'ACTOR_LOST' && served.definition.resume !== undefined;
-  if (ending === 'stopped' && !wasShed) server.counters.callsCancelled++;
   if (isRedirect(error) || resumesElsewhere) return;
   if (ending !== 'stopped') server.countFailure(trafficClass);
+  else if (!wasShed) server.counters.callsCancelled++;
   if (!isJob) connectionCalls.reportForbidden(call.method, error);
   // A stream has not failed if its reader leaves, or if a drain or a newer connection ends it.
   const hasReaderLeft = ending === 'stopped' && !wasShed && error.reason !== 'DEADLINE' && error.reason !== 'FORBIDDEN';

@@ -147,14 +147,11 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
 
   // StoppableCall
 
-  get isResumable(): boolean {
-    return this.call?.isResumable === true;
-  }
-
   /** A stream of replies may be endless, so it must not outlast the background work for which it was accepted. */
   get isStoppedByDrain(): boolean {
     const { call } = this;
-    return this.isResumable || (call?.isOfBackgroundWork === true && hasStreamResult(call.served.definition.kind));
+    if (call === undefined) return false;
+    return call.isResumable || (call.isOfBackgroundWork && hasStreamResult(call.served.definition.kind));
   }
 
   get isWatch(): boolean {
@@ -163,8 +160,8 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
 
   /** A stream stays if its method has no slot to spare, because a waiting call would take its own, perhaps for good. */
   get isMovable(): boolean {
-    const { capacity, fairnessKey = NO_KEY } = this.call ?? {};
-    return this.isResumable && (capacity === undefined || (!capacity.pool.isFull && capacity.allowsKey(fairnessKey)));
+    const { isResumable = false, capacity, fairnessKey = NO_KEY } = this.call ?? {};
+    return isResumable && (capacity === undefined || (!capacity.pool.isFull && capacity.allowsKey(fairnessKey)));
   }
 
   /** Notifies the handler that the caller has stopped waiting, and ends the stream. */
@@ -317,10 +314,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     const { failureLog } = this.calls.server;
     this.started = true;
     checked.then(
-      (request) => {
-        if (this.answered) this.finish();
-        else this.startOrDefer(call, request);
-      },
+      (request) => (this.answered ? this.finish() : this.startOrDefer(call, request)),
       (thrown: unknown) => this.rejectUnstarted(call.abortReason ?? handlerError(thrown, call, failureLog)),
     );
   }
@@ -435,14 +429,12 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   private executeAndAnswer(call: ServerCall, kind: MethodKind, input: unknown): Promise<void> {
     return this.execute(call, kind, input).then(
       () => {
-        this.measure(call, kind);
         this.finish();
         // As on a lane, a unary call has succeeded even if its reply still waits for room.
         if (kind === 'unary') recordEnd(call, 'succeeded');
         this.answerWhenWritten(() => this.answerEnd(call));
       },
       (error: unknown) => {
-        this.measure(call, kind);
         this.finish();
         // A handler usually reacts to a cancellation by throwing, which is not a failure.
         if (this.answered || this.isAnswerPending) return;
@@ -466,12 +458,6 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     });
   }
 
-  /** Only unary calls are measured, because the duration of a stream depends on its reader. */
-  private measure(call: ServerCall, kind: MethodKind): void {
-    const { clock, handlerLatency } = this.calls.server;
-    if (kind === 'unary') handlerLatency[this.trafficClass].record(clock.nowMs() - call.startedMs);
-  }
-
   private async execute(call: ServerCall, kind: MethodKind, input: unknown): Promise<void> {
     const { output: schema } = call.served.definition;
     if (!hasStreamResult(kind)) {
@@ -490,11 +476,11 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
 
   private callHandler(call: ServerCall, input: unknown): unknown {
     const { handler, isInternal, definition } = call.served;
-    const { clock, backlog, failureLog } = this.calls.server;
+    const { clock, backlog } = this.calls.server;
     // The caller decides how long after the head its message arrives.
     throwIfRevoked(call);
     const beforeMs = clock.nowMs();
-    const output = definition.kind === 'unary' ? checkAndHandle(call, failureLog, input) : handler(input, call);
+    const output = definition.kind === 'unary' ? checkAndHandle(call, input) : handler(input, call);
     if (!isInternal) backlog.onHandlerReturned(clock.nowMs() - beforeMs);
     return output;
   }
@@ -564,7 +550,6 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     const { call } = this;
     if (call !== undefined) {
       this.calls.forget(call.callId, this);
-      if (!call.hasStarted && error.reason === 'MESSAGE_UNDECODABLE') this.calls.server.counters.refusedUndecodable++;
       recordEnd(call, ending, error);
       this.abortHandler(call, error);
     }
@@ -620,7 +605,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
 
   private reject(why: string): void {
     // When thousands of subscriptions open together, their first bytes can be late through no fault of their own.
-    const retryable = this.call === undefined || this.isResumable;
+    const retryable = this.call === undefined || this.call.isResumable;
     this.rejectInput(RpcError.of('MESSAGE_UNDECODABLE', why, { retryable }));
   }
 
@@ -628,6 +613,10 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   private finish(): void {
     const { call } = this;
     if (call === undefined) return;
+    const { clock, handlerLatency } = this.calls.server;
+    // Only unary calls are measured, because the duration of a stream depends on its reader.
+    const isMeasured = this.execution !== undefined && call.served.definition.kind === 'unary';
+    if (isMeasured) handlerLatency[this.trafficClass].record(clock.nowMs() - call.startedMs);
     this.execution = undefined;
     this.stopWaiting();
     this.inputs?.release();

@@ -11,7 +11,6 @@ import { admit } from './admission.js';
 import type { StoppableCall } from './call-stopper.js';
 import type { ConnectionCalls } from './connection-calls.js';
 import { backlogFor, DeferredCall, type DeferredOutcome } from './deferred-call.js';
-import type { FailureLog } from './failure-log.js';
 import { handlerError, outputError } from './handler-error.js';
 import { bodyBytes, type ServerLane } from './lane.js';
 import { LargeReply } from './large-reply.js';
@@ -45,7 +44,9 @@ export class UnaryCalls {
       if (kind !== 'unary') throw RpcError.of('KIND_MISMATCH', `${call.method} is of kind ${kind}, not unary`);
     } catch (thrown) {
       if (call !== undefined) calls.finish(call);
-      this.reject(lane, callId, RpcError.from(thrown));
+      const error = RpcError.from(thrown);
+      if (error.reason === 'MESSAGE_UNDECODABLE') calls.server.counters.refusedUndecodable++;
+      lane.error(callId, calls.server.load, error, calls.dialect, calls.isIdle);
       return;
     }
     const backlog = backlogFor(calls, call);
@@ -65,9 +66,8 @@ export class UnaryCalls {
       },
       reject: (error) => {
         calls.forget(call.callId, waiting);
-        calls.finish(call);
-        if (deferred.isAwaited()) this.reject(lane, call.callId, error);
-        call.done = true;
+        if (deferred.isAwaited()) this.answerError(lane, call, error);
+        else calls.finish(call);
       },
       stop: (error) => {
         recordEnd(call, 'stopped', error);
@@ -84,8 +84,7 @@ export class UnaryCalls {
     try {
       input = this.calls.readMessage(call, flags, bytes, start, end);
     } catch (thrown) {
-      this.calls.finish(call);
-      this.reject(lane, call.callId, RpcError.from(thrown));
+      this.answerError(lane, call, RpcError.from(thrown));
       return;
     }
     // Internal methods run no code of the application.
@@ -93,30 +92,21 @@ export class UnaryCalls {
     else this.calls.server.rootContext.run(() => this.run(lane, call, input));
   }
 
-  /** Answers a call whose handler has not started. */
-  private reject(lane: ServerLane, callId: number, error: RpcError): void {
-    const { server, dialect } = this.calls;
-    if (error.reason === 'MESSAGE_UNDECODABLE') server.counters.refusedUndecodable++;
-    lane.error(callId, server.load, error, dialect, this.calls.isIdle);
-  }
-
   private run(lane: ServerLane, call: ServerCall, input: unknown): void {
     const { output: schema } = call.served.definition;
     this.calls.takeSlot(call);
     let output: unknown;
     try {
-      output = checkAndHandle(call, this.calls.server.failureLog, input);
+      output = checkAndHandle(call, input);
       if (schema !== undefined)
         output = isThenable(output) ? output.then((value) => checkOutput(schema, value)) : checkOutput(schema, output);
     } catch (error) {
-      this.record(call, this.blockedMs(call));
-      this.fail(lane, call, error);
+      this.answer(lane, call, this.blockedMs(call), error, true);
       return;
     }
     const blockedMs = this.blockedMs(call);
     if (!isThenable(output)) {
-      this.record(call, blockedMs);
-      this.succeed(lane, call, output);
+      this.answer(lane, call, blockedMs, output, false);
       return;
     }
     const stoppable = new AsyncUnaryCall(this, lane, call);
@@ -132,12 +122,10 @@ export class UnaryCalls {
     );
   }
 
-  /** Handles the outcome of a handler that did not answer immediately: its output, or with `hasFailed` what it has thrown. */
+  /** Handles the outcome of a handler that did not answer immediately. */
   settle(lane: ServerLane, call: ServerCall, stoppable: StoppableCall, outcome: unknown, hasFailed: boolean): void {
     this.calls.forget(call.callId, stoppable);
-    this.record(call, this.calls.server.clock.nowMs() - call.startedMs);
-    if (hasFailed) this.fail(lane, call, outcome);
-    else this.succeed(lane, call, outcome);
+    this.answer(lane, call, this.calls.server.clock.nowMs() - call.startedMs, outcome, hasFailed);
   }
 
   /** Returns how long a handler that has just returned has blocked the event loop, and reports it to the backlog. */
@@ -148,17 +136,18 @@ export class UnaryCalls {
     return blockedMs;
   }
 
-  private record(call: ServerCall, durationMs: number): void {
+  /** Answers with the handler's output, or with `hasFailed` what it has thrown, unless the caller has stopped waiting. */
+  private answer(lane: ServerLane, call: ServerCall, durationMs: number, outcome: unknown, hasFailed: boolean): void {
+    const { calls } = this;
     call.durationMs = durationMs;
-    this.calls.server.handlerLatency[call.trafficClass].record(durationMs);
+    calls.server.handlerLatency[call.trafficClass].record(durationMs);
+    if (call.done || calls.closed) calls.finish(call);
+    else if (hasFailed) this.answerError(lane, call, handlerError(outcome, call, calls.server.failureLog));
+    else this.succeed(lane, call, outcome);
   }
 
   private succeed(lane: ServerLane, call: ServerCall, output: unknown): void {
     const { calls } = this;
-    if (call.done || calls.closed) {
-      calls.finish(call);
-      return;
-    }
     let body: Payload;
     let isCompressed = false;
     try {
@@ -177,7 +166,6 @@ export class UnaryCalls {
         body = compressed ?? encoded;
       }
     } catch (thrown) {
-      calls.finish(call);
       this.answerError(lane, call, outputError(thrown));
       return;
     }
@@ -226,13 +214,8 @@ export class UnaryCalls {
     recordEnd(call, 'succeeded', undefined, call.durationMs);
   }
 
-  private fail(lane: ServerLane, call: ServerCall, thrown: unknown): void {
-    this.calls.finish(call);
-    if (call.done || this.calls.closed) return;
-    this.answerError(lane, call, handlerError(thrown, call, this.calls.server.failureLog));
-  }
-
   private answerError(lane: ServerLane, call: ServerCall, error: RpcError): void {
+    this.calls.finish(call);
     call.done = true;
     recordEnd(call, 'failed', error, call.durationMs);
     lane.error(call.callId, this.calls.server.load, error, this.calls.dialect, this.calls.isIdle, call.errorHeaders);
@@ -277,10 +260,10 @@ class AsyncUnaryCall implements StoppableCall, Settle {
 }
 
 /** Starts a unary call of any size: passes its request through its schema to its handler. */
-export function checkAndHandle(call: ServerCall, log: FailureLog, input: unknown): unknown {
+export function checkAndHandle(call: ServerCall, input: unknown): unknown {
   const { definition, handler } = call.served;
   recordStart(call);
-  const checked = checkInput(call, log, definition.input, input);
+  const checked = checkInput(call, call.connectionCalls.server.failureLog, definition.input, input);
   return isPromise(checked) ? handleLater(call, checked) : handler(checked, call);
 }
 
