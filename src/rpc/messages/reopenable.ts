@@ -1,9 +1,10 @@
 import { AsyncResource } from 'node:async_hooks';
-import { isPromise, operationError } from '../../base/index.js';
+import { operationError } from '../../base/index.js';
 import { isSource } from '../stream-input.js';
 import { openPartOf } from './attach.js';
 import { InputUse } from './input-use.js';
 import { MessageSource } from './source.js';
+import { isNodeStream } from './source-kinds.js';
 
 /**
  * Returns an input that a call can read again from its start. A `ClusterClient` can then retry an idempotent upload even after a
@@ -26,7 +27,7 @@ export function reopenable<Message>(
     // A stream starts to flow on the next tick. If it is opened in a microtask, even its promise resolves before that.
     await undefined;
     const opened = open();
-    return holdUnread(isSource(opened) && !isPromise(opened) ? opened : await opened);
+    return holdUnread(isNodeStream(opened) ? opened : await opened);
   });
   const input = { [REOPENABLE]: true, [Symbol.asyncIterator]: () => new Reading(openSource) };
   return input as AsyncIterable<Message>;

@@ -2,7 +2,7 @@
 import type { ChildProcess, SpawnOptions } from 'node:child_process';
 import { subscribe } from 'node:diagnostics_channel';
 import { isMainThread, workerData } from 'node:worker_threads';
-import { FlotillaError, isError, isPromise, messageOrCause, offAbort, onAbort } from '../../base/index.js';
+import { FlotillaError, isError, messageOrCause, offAbort, onAbort } from '../../base/index.js';
 import {
   type Implementation,
   implement,
@@ -118,7 +118,7 @@ async function run([, id, method, packed, trace, facts, remainingMs]: CallStart)
     const result = rootContext.run(() => withinTrace(trace, () => served.handler(channel.unpack(packed), context)));
     const isStream = kind === 'serverStream' || kind === 'bidiStream';
     // Some streams begin to flow in a microtask.
-    const output = isStream && !isPromise(result) ? result : await result;
+    const output = isStream && !('then' in Object(result)) ? result : await result;
     if (batch !== undefined && Array.isArray(output)) channel.finishBatch(output);
     else if (isStream) channel.finish('resolve', started(stream(MessageSource.hold(output), channel.signal)));
     else channel.finish('resolve', new Transferred(output));
