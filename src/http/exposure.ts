@@ -126,7 +126,7 @@ export class Exposure {
     for (const name of earlierNamesOf(ref)) {
       if (this.methods.has(name))
         throw invalid(`has ${name} both as an earlier name of ${ref.name} and for another method`);
-      this.methods.set(name, { name, definition: ref.definition });
+      this.methods.set(name, { ...ref, name });
       this.currentNames.set(name, ref.name);
     }
   }

@@ -93,9 +93,11 @@ async function respond(
     headers: await callHeaders(exchange.request, currentName, exchange.settings),
     input: isUpload ? await readUpload(exchange, format, method, isDefined) : await readInput(exchange, format),
   }));
+  // The first chunk of a binary body is no request, whatever the workers' definition is.
+  const upload = format === 'bytes' ? { ...method, lacksRequest: true } : method;
   const reply = isUpload
     ? await client
-        .clientStream(method, input as Messages, exchange.uploadOptions(headers, client.timeoutMs))
+        .clientStream(upload, input as Messages, exchange.uploadOptions(headers, client.timeoutMs))
         .catch(rejectLargeUpload)
     : await client.unary(method, input, exchange.callOptions(headers));
   exchange.release();

@@ -122,11 +122,16 @@ export interface MethodRef {
   /** `service.method`. */
   readonly name: string;
   readonly definition: AnyMethod;
+  /** Whether the caller knows of no request before its messages. One that calls by name may send it as the first. @internal */
+  readonly lacksRequest?: boolean | undefined;
 }
 
 /** Returns what a {@link Caller} needs to call one method of a service. */
 export function methodRef<Name extends string>(service: Service<Record<Name, AnyMethod>>, method: Name): MethodRef {
-  return { name: methodName(service.name, method), definition: service.methods[method] };
+  const ref = { name: methodName(service.name, method), definition: service.methods[method] };
+  const { kind, streamRequest } = ref.definition ?? {};
+  const lacksRequest = (kind === 'clientStream' || kind === 'bidiStream') && streamRequest === undefined;
+  return lacksRequest ? { ...ref, lacksRequest } : ref;
 }
 
 /** Whether a call is safe to retry. The call's option takes precedence over the method's definition. */

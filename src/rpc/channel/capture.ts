@@ -69,7 +69,8 @@ function withPreparedInput<Options extends CallOptions>(
     const { kind } = method.definition;
     let request: Parameters<typeof next>[0];
     try {
-      request = { method, options: CALL_OPTIONS.read(options), input: prepare(method, input) };
+      const ref = method.lacksRequest === true && hasRequest(input) ? { ...method, lacksRequest: false } : method;
+      request = { method: ref, options: CALL_OPTIONS.read(options), input: prepare(method, input) };
     } catch (error) {
       return hasStreamResult(kind) ? failedStream(error) : Promise.reject(operationErrorFrom(error));
     }

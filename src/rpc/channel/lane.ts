@@ -254,7 +254,8 @@ export class ClientLanes {
     deadlineMs: number,
     nowMs: number,
   ): void {
-    endFrame(out, this.begin(out, FRAME.OPEN, 0, id, method, options, deadlineMs, nowMs));
+    const flags = method.lacksRequest === true ? FLAG.NO_REQUEST : 0;
+    endFrame(out, this.begin(out, FRAME.OPEN, flags, id, method, options, deadlineMs, nowMs));
   }
 
   /** How the messages of a call with its own stream are compressed. The call may begin before the peer's features are known. */

@@ -17,7 +17,7 @@ import { movedError } from '../moved.js';
 import { expiredError, isShed, overloaded } from '../overload/errors.js';
 import type { AnyMethod, MethodKind } from '../service.js';
 import { writeErrorBody } from '../wire/error-writer.js';
-import { beginFrame, endFrame, FRAME, streamLengthMax, UNDECIDED_CLASS, writeEmptyFrame } from '../wire/frame.js';
+import { beginFrame, endFrame, FLAG, FRAME, streamLengthMax, UNDECIDED_CLASS, writeEmptyFrame } from '../wire/frame.js';
 import { type FrameFault, type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
 import { readCallHead } from '../wire/head-reader.js';
 import { ACCEPT_FEATURE, HEARTBEAT_FEATURE } from '../wire/hello.js';
@@ -29,6 +29,7 @@ import { endedByCaller, handlerError, outputError } from './handler-error.js';
 import { HandlerOutput } from './handler-output.js';
 import type { Heartbeats } from './heartbeats.js';
 import { writeHeadersOf } from './lane.js';
+import { missingRequestCheck } from './missing-request.js';
 import { type Ending, recordEnd } from './outcome.js';
 import { throwIfRevoked } from './revocation.js';
 import { checkInput, checkOutput } from './schemas.js';
@@ -65,6 +66,8 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   private positions: { input?: unknown } | undefined;
   /** Set while the handler runs. */
   private execution: Promise<void> | undefined;
+  /** Set if the method has a request, but the caller knows of none. */
+  private checkForRequest: ((message: unknown) => void) | undefined;
   private receivedBytes = 0;
   private receivedMessages = 0;
   private started = false;
@@ -253,8 +256,11 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       window.require(LIMITS.streamWindowBytesMin);
       if (this.calls.supports(ACCEPT_FEATURE)) this.sendAccepted(call);
     };
-    if (served.definition.streamRequest === undefined) this.start(call, kind, queue);
-    else window.require(1); // The handler needs one message in order to start.
+    const hasRequest = served.definition.streamRequest !== undefined;
+    if (hasRequest && (flags & FLAG.NO_REQUEST) !== 0) this.checkForRequest = missingRequestCheck(served);
+    if (hasRequest)
+      window.require(1); // The handler needs one message in order to start.
+    else this.start(call, kind, queue);
   }
 
   /** Lets the client free the input that it keeps for a retry. Before this, an interceptor or a pool may still reject the call. */
@@ -285,6 +291,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
         : this.inputs.decode(flags, bytes, start, end);
     if (this.positions !== undefined)
       this.positions.input = readPayload(flags, bytes, start, end, this.calls.server.limits.messageBytesMax);
+    this.checkForRequest?.(message);
     if (!this.started) {
       this.inputs?.window.require(0);
       this.inputs?.window.onRead(sizeBytes);

@@ -76,6 +76,8 @@ export const FLAG = {
   TIMESTAMP: 0x10,
   /** REQUEST, OPEN: a handler makes the call. A worker sends it only to itself, so it needs no feature. */
   NESTED: 0x20,
+  /** OPEN: the caller knows of no request before its messages. It changes no layout, so it needs no feature. */
+  NO_REQUEST: 0x40,
 } as const;
 
 /** Maximum number of lanes that a server accepts on one connection, including the control lane. */

@@ -141,7 +141,7 @@ function threadClient(client: ContextClient, lifetime: CallerLifetime): ContextC
 }
 
 /** The functions of an actor method cannot be passed either, so its calls find their owner like calls by name. */
-function withoutSchemas({ name, definition: given }: MethodRef): MethodRef {
+function withoutSchemas({ name, definition: given, lacksRequest }: MethodRef): MethodRef {
   const {
     input: _input,
     output: _output,
@@ -151,7 +151,7 @@ function withoutSchemas({ name, definition: given }: MethodRef): MethodRef {
     declaredErrors: _errors,
     ...definition
   } = given as MethodRef['definition'] & Partial<MethodErrors>;
-  return { name, definition };
+  return { name, definition, lacksRequest };
 }
 
 /** Makes the call immediately, so that its input is captured. An error surfaces when the replies are read. */
