@@ -1,10 +1,10 @@
-import { isPromise } from '../../base/index.js';
-import { streamOf } from '../interceptor.js';
+import { isPromise, typeOf } from '../../base/index.js';
+import { hasStreamResult, streamOf } from '../interceptor.js';
 import { viewOf } from '../messages/attach.js';
 import { FlowHold } from '../messages/flow-hold.js';
 import { MessageSource } from '../messages/source.js';
 import { isIterator, isWebStream } from '../messages/source-kinds.js';
-import type { CallContext } from '../service.js';
+import type { CallContext, MethodKind, UntypedHandler } from '../service.js';
 
 /**
  * The stream that the handler of a call has returned, and those in which interceptors have wrapped it. It needs to know all of
@@ -96,6 +96,18 @@ export class HandlerOutput {
       await source.return();
     }
   }
+}
+
+/**
+ * Makes an `async` handler of a stream start in a microtask. A stream with a listener flows on the next tick, which would otherwise
+ * come before the handler's promise has delivered it.
+ */
+export function startingInMicrotask(kind: MethodKind, handler: UntypedHandler): UntypedHandler {
+  if (!hasStreamResult(kind) || typeOf(handler) !== 'AsyncFunction') return handler;
+  return async (input, context) => {
+    await undefined;
+    return handler(input, context);
+  };
 }
 
 /**

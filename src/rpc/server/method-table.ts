@@ -22,7 +22,7 @@ import type { Backlog } from './backlog.js';
 import { Batcher, type BatchHost } from './batcher.js';
 import { keepingDrainSignal } from './drain-signals.js';
 import { capturingScope } from './failure-log.js';
-import { HandlerOutput } from './handler-output.js';
+import { HandlerOutput, startingInMicrotask } from './handler-output.js';
 import type { MethodBacklog } from './method-backlog.js';
 import { MethodCapacity, type MethodSlots, SlotPool } from './method-slots.js';
 import type { ServerOptions } from './options.js';
@@ -97,7 +97,7 @@ export class MethodTable {
         checkBufferLimit(fullName, definition);
         const own = handlers[name] ?? missing(fullName);
         const capacity = capacityOf(definition, slotGroups, own, host);
-        const handler = capacity instanceof Batcher ? capacity.add : own;
+        const handler = capacity instanceof Batcher ? capacity.add : startingInMicrotask(definition.kind, own);
         const ref = { name: fullName, definition };
         const policy = typeof compression === 'function' ? compression(fullName) : compression;
         const isInternal = service.name.startsWith(INTERNAL_PREFIX);

@@ -61,6 +61,7 @@ const EAGER_SOURCES: Record<string, () => unknown> = {
   'an iterable emitter': () => emitLetters(new Feed()),
   'a legacy stream': () => emitLetters(Object.assign(new Stream(), { readable: true })),
   'a composed stream': () => watched().compose(wrapped),
+  'a composed readline interface': () => Readable.from(lines()).compose(wrapped),
   'a reopenable stream with a listener': () => reopenable(async () => watched()),
   'a generator function': () => () => wrapped(watched()),
   'a Blob': () => new Blob(['abc']),
@@ -144,6 +145,13 @@ describe('the whole input', () => {
       expect(textOf(await world.run(collect(connect().load(name))))).to.equal('abc');
     });
   }
+
+  it('arrives from a flowing stream that an async handler returns', async () => {
+    world.serve(
+      implement(defineService('files', { load: serverStream() }), { load: (async () => watched()) as never }),
+    );
+    expect(textOf(await world.run(collect(connect().load(''))))).to.equal('abc');
+  });
 
   it('arrives, and also reaches a listener and a pipe that are added after the call', async () => {
     serve();
