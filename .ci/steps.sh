@@ -204,6 +204,8 @@ step_versions() {
 test_on_node() {
   local tests=(test/integration/transport "${CONTRACT_TESTS[@]}" "${HTTP_AND_POOL_TESTS[@]}" test/process/package/two-copies.slow.ts)
   tests+=(test/integration/ownership/{async-context.full,stream-ends.test}.ts)
+  # These depend on how V8 stores objects and hashes numbers.
+  tests+=(test/unit/rpc/messages/{integer-keys,numeric-ids}.test.ts)
   # Packing and installing takes minutes, so only the oldest and the newest version do it, unless `slow` runs on that major
   # version. The others run the built package.
   if contains "${OLDER_NODE_VERSIONS[0]} $NEWEST_NODE_VERSION" "$1" && [[ $(node --version) != "v$1".* ]]; then

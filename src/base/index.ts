@@ -78,6 +78,7 @@ export { FixedQueue } from './fixed-queue.js';
 export { forEachConcurrently } from './for-each-concurrently.js';
 export { formatDuration } from './format-duration.js';
 export { guardedLogger } from './guarded-logger.js';
+export { rejectCollidingKeys } from './hash-flooding.js';
 export { HASHES, hashId, mixBits } from './hash-id.js';
 export {
   certifies,
@@ -133,6 +134,7 @@ export {
   type WaitOptions,
 } from './retry-policy.js';
 export { Rotation } from './rotation.js';
+export { DENSE_SLOTS_MAX, isSparse, makeSparse, objectOf, shallowCopy } from './sparse-objects.js';
 export { Tally } from './tally.js';
 export type { Clock, LoopDelay, LoopMeter, SchedulerTimes, Timer } from './time/clock.js';
 export { LIVENESS_TIMER } from './time/clock.js';

@@ -46,6 +46,10 @@ export function publicError(thrown: unknown, method: string | undefined): RpcErr
   if (isShed(thrown)) {
     return new RpcError('UNAVAILABLE', 'the service is overloaded', { reason, maybeExecuted, retryAfterMs });
   }
+  // A count and its limit may be shown. The path after them may contain the keys of a reply.
+  const excess =
+    reason === 'MESSAGE_TOO_LARGE' && /^the \w+ has [\w ,]+, but the limit [\w .,]+\d/.exec(thrown.message);
+  if (excess) return thrown.copy({ details: undefined }, excess[0]);
   const permission = reason === 'FORBIDDEN' && isRecord(details) ? details.right : undefined;
   // A worker may call the same method, as one actor calls another. The message begins with the role that was denied.
   if (permission === `call:${method}` && thrown.message.startsWith('client '))

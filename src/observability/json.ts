@@ -1,4 +1,4 @@
-import { isDate } from '../base/index.js';
+import { isDate, objectOf } from '../base/index.js';
 
 /** Writes any message as one line of JSON. Bytes become base64 text, and bigints become decimal text. */
 export function toJson(value: unknown): string {
@@ -13,6 +13,5 @@ export function toPlain(value: unknown): unknown {
     return Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('base64');
   // Arrays, typed arrays, sets, and maps as their entries.
   if (Symbol.iterator in value) return Array.from(value as Iterable<unknown>, toPlain);
-  // `Object.fromEntries` defines properties instead of assigning them, so a key "__proto__" is copied like any other.
-  return Object.fromEntries(Object.entries(value).map(([key, entry]) => [key, toPlain(entry)]));
+  return objectOf(Object.entries(value).map(([key, entry]) => [key, toPlain(entry)]));
 }

@@ -136,5 +136,5 @@ export { ANY_SLOT_FEATURE } from './wire/hello.js';
 export { DIALECT } from './wire/marks.js';
 export { decodeMessage, encodeMessage, joinedMessage } from './wire/message.js';
 export { isBytes } from './wire/sendable.js';
-export { CAPACITY } from './wire/weights.js';
+export { OBJECT_KEYS_MAX } from './wire/weights.js';
 export { unchecked, withRequest } from './with-request.js';

@@ -1,5 +1,5 @@
 /** Reads, compares and writes the contents of one object of a state. */
-import { typeOf } from '../../base/index.js';
+import { isSparse, makeSparse, shallowCopy, typeOf } from '../../base/index.js';
 import { encodeMessage } from '../../rpc/index.js';
 
 export type Fields = Record<string, unknown>;
@@ -39,7 +39,7 @@ export function contentsOf(object: object, kind = kindOf(object)): Contents {
     case 'bytes':
       return bytesOf(object).slice();
     default:
-      return { ...object };
+      return shallowCopy(object);
   }
 }
 
@@ -99,7 +99,7 @@ function hasField(object: object, key: string, value: unknown): boolean {
 export function mapContents(contents: Contents, map: (item: unknown, key: string | number) => unknown): Contents {
   if (contents instanceof Uint8Array) return contents;
   if (Array.isArray(contents)) return contents.map(map);
-  const fields = { ...contents };
+  const fields = isSparse(Object.keys(contents)) ? shallowCopy(contents) : { ...contents };
   for (const key in fields) fields[key] = map(fields[key], key);
   return fields;
 }
@@ -169,7 +169,9 @@ function keepsKeys(present: Iterable<unknown>, items: readonly unknown[], step: 
 
 function fillFields(object: Fields, fields: Fields): void {
   const keys = Object.keys(fields);
-  if (!keepsKeys(Object.keys(object), keys, 1)) recreateKeys(object, fields);
+  const present = Object.keys(object);
+  if (present.length === 0 && isSparse(keys) && Object.isExtensible(object)) makeSparse(object);
+  if (!keepsKeys(present, keys, 1)) recreateKeys(object, present, fields);
   const accessors: string[] = [];
   for (const key of keys) {
     const value = fields[key];
@@ -184,8 +186,7 @@ function fillFields(object: Fields, fields: Fields): void {
 }
 
 /** The order of keys is that of their creation. */
-function recreateKeys(object: Fields, fields: Fields): void {
-  const present = Object.keys(object);
+function recreateKeys(object: Fields, present: readonly string[], fields: Fields): void {
   const descriptors = new Map(present.map((key) => [key, Object.getOwnPropertyDescriptor(object, key)]));
   const isExtensible = Object.isExtensible(object);
   for (const key of present) if (isExtensible || !Object.hasOwn(fields, key)) Reflect.deleteProperty(object, key);

@@ -1,7 +1,7 @@
 /** The services of a worker without `--service`: two examples for first calls and load tests. */
 import { setImmediate } from 'node:timers/promises';
 import { RpcError } from '../../base/index.js';
-import { CAPACITY, defineService, type Implementation, implement, unary } from '../../rpc/index.js';
+import { defineService, type Implementation, implement, OBJECT_KEYS_MAX, unary } from '../../rpc/index.js';
 
 /** `echo.echo` returns its input. */
 export const Echo = defineService('echo', { echo: unary<unknown, unknown>({ idempotent: true }) });
@@ -30,10 +30,10 @@ async function countWords(text: string): Promise<WordCounts> {
   for (const [match] of text.matchAll(WORD)) {
     const word = match.toLowerCase();
     counts.set(word, (counts.get(word) ?? 0) + 1);
-    if (counts.size >= CAPACITY.objectKeys) {
+    if (counts.size >= OBJECT_KEYS_MAX) {
       throw RpcError.of(
         'MESSAGE_TOO_LARGE',
-        `text.count takes fewer than ${CAPACITY.objectKeys} distinct words; split the text and add up the counts`,
+        `text.count takes fewer than ${OBJECT_KEYS_MAX} distinct words; split the text and add up the counts`,
       );
     }
     total += 1;

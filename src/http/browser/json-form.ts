@@ -4,6 +4,8 @@
  * reserved.
  */
 import { BROWSER_LIMITS } from '../../base/browser-limits.js';
+import { rejectCollidingKeys } from '../../base/hash-flooding.js';
+import { objectOf } from '../../base/sparse-objects.js';
 
 /** @throws TypeError for a value that no message can hold, such as a function */
 export function stringifyMessage(message: unknown): string {
@@ -140,12 +142,8 @@ function rejectConflicts(keys: readonly unknown[], entries: readonly (readonly u
   }
 }
 
-/** The hash of a number has no secret seed, so a sender could choose keys that all collide. */
 function checkKeys(keys: unknown[]): unknown[] {
-  const keysMax = BROWSER_LIMITS.messageNumberKeysMax;
-  if (keys.length > keysMax && keys.some((key) => typeof key === 'number' || typeof key === 'bigint')) {
-    throw new TypeError(`a Set or Map has more than ${keysMax} numeric keys`);
-  }
+  if (keys.length > BROWSER_LIMITS.messageNumberKeysMax) rejectCollidingKeys(keys);
   return keys;
 }
 
@@ -159,9 +157,8 @@ function tagOf(entries: Entries): string | undefined {
   return entries.length === 1 && (TAG.test(key) || TYPED_ARRAY.test(key)) ? key : undefined;
 }
 
-/** `Object.fromEntries` defines properties instead of assigning them, so `__proto__` is a key like any other. */
 function convertFields(entries: Entries, convert: Convert): object {
-  return Object.fromEntries(entries.map(([key, item]) => [key, convert(item, key)]));
+  return objectOf(entries.map(([key, item]) => [key, convert(item, key)]));
 }
 
 function toBase64(bytes: Uint8Array): string {

@@ -2,7 +2,7 @@
  * A call sends its input and options as they were when it was made, however long it waits and however often it is
  * retried. Every entry point captures them with the functions of this file.
  */
-import { isDate, isPromise, LIMITS, operationErrorFrom } from '../../base/index.js';
+import { isDate, isPromise, LIMITS, operationErrorFrom, shallowCopy } from '../../base/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
 import {
   type ClientInterceptor,
@@ -15,7 +15,7 @@ import { captureMessage } from '../messages/encoding.js';
 import { isCollection } from '../messages/source-kinds.js';
 import type { MethodKind } from '../service.js';
 import { hasRequest } from '../stream-input.js';
-import { isTypedArray, setOwn } from '../wire/marks.js';
+import { isTypedArray } from '../wire/marks.js';
 import { CALL_OPTIONS } from './call-options.js';
 import { interceptorLayer } from './interceptor-layer.js';
 import { errorForCaller, failedStream, ownStream } from './owned-stream.js';
@@ -138,7 +138,8 @@ function copyData(value: unknown, copies: Map<object, unknown>, depth: number): 
     return copy;
   }
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null) return value;
-  const copy: Record<string, unknown> = remember(Object.setPrototypeOf({ ...value }, prototype));
-  for (const key of Object.keys(copy)) setOwn(copy, key, copyOf(copy[key]));
+  const keys = Object.keys(value);
+  const copy: Record<string, unknown> = remember(Object.setPrototypeOf(shallowCopy(value, keys), prototype));
+  for (const key of keys) copy[key] = copyOf(copy[key]);
   return copy;
 }

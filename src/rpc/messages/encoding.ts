@@ -34,7 +34,7 @@ export function encodeFor(
   name: string,
 ): EncodedMessage {
   const { dialect } = receiver;
-  const packed = dialect === DIALECT.PACKED ? tryPacking(value, method) : undefined;
+  const packed = dialect !== undefined && dialect >= DIALECT.PACKED ? tryPacking(value, method) : undefined;
   const fits = packed !== undefined && countedBytes(packed) <= packedSizeMax(receiver.messageBytesMax);
   if (fits) return packed;
   return encodeMessage(value instanceof CapturedMessage ? asMessagePack(value, name) : value, name, dialect);

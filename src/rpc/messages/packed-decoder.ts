@@ -1,4 +1,4 @@
-import { LIMITS, messageOf, RpcError } from '../../base/index.js';
+import { isSparse, LIMITS, makeSparse, messageOf, RpcError } from '../../base/index.js';
 import { FAULT_TEXT, undecodable } from '../wire/faults.js';
 import { MARK, mapOf } from '../wire/marks.js';
 import { OFFSET, SHAPE_SLOTS, Shape, TIMESTAMP_TYPE, TOKEN, UNDEFINED_TYPE } from '../wire/packed-format.js';
@@ -62,7 +62,7 @@ class PackedDecoder {
     if (token < 0x80) return token;
     if (isTextToken(token)) return this.copyOfText(this.textLength(token));
     if (token === TOKEN.FLOAT_64) return this.view.getFloat64(this.take(8));
-    if (token === TOKEN.SAME_SHAPE) return this.fields(this.earlierKeys(), depth + 1);
+    if (token === TOKEN.SAME_SHAPE) return this.fields(this.earlierShape(), depth + 1);
     return this.otherValue(token, depth);
   }
 
@@ -70,7 +70,7 @@ class PackedDecoder {
     if (token >= TOKEN.NEGATIVE_FIX_INT) return token - 0x100;
     switch (token) {
       case TOKEN.NEW_SHAPE:
-        return this.fields(this.newKeys(), depth + 1);
+        return this.fields(this.newShape(), depth + 1);
       case TOKEN.STR_32:
         return this.longString();
       case TOKEN.NIL:
@@ -110,23 +110,23 @@ class PackedDecoder {
     }
   }
 
-  private fields(keys: readonly string[], depth: number): object {
+  private fields({ keys, hasSparseKeys }: Shape, depth: number): object {
     if (depth > LIMITS.messageDepthMax) throw undecodable(FAULT_TEXT.tooDeep);
-    const object: Record<string, unknown> = {};
+    const object: Record<string, unknown> = hasSparseKeys ? makeSparse({}) : {};
     for (let i = 0; i < keys.length; i++) object[keys[i] as string] = this.value(depth);
     return object;
   }
 
-  private earlierKeys(): readonly string[] {
+  private earlierShape(): Shape {
     const shape = this.shapes[this.uint8()];
     if (shape === undefined) throw undecodable('an object refers to an undefined shape');
     this.savedBytesLeft -= shape.savedBytes;
     if (this.savedBytesLeft < 0) throw undecodable(WRONG_SIZE);
     this.addWeight(objectWeight(shape.keys.length) + 2 * shape.keys.length);
-    return shape.keys;
+    return shape;
   }
 
-  private newKeys(): readonly string[] {
+  private newShape(): Shape {
     const count = this.uint16();
     this.addWeight(objectWeight(count) + 2 * count);
     const keys: string[] = [];
@@ -135,8 +135,9 @@ class PackedDecoder {
       if (key === '__proto__') throw undecodable('a packed object has the key __proto__');
       keys.push(key);
     }
-    this.shapes[this.shapeCount++ % SHAPE_SLOTS] = new Shape(keys);
-    return keys;
+    const shape = new Shape(keys, isSparse(keys));
+    this.shapes[this.shapeCount++ % SHAPE_SLOTS] = shape;
+    return shape;
   }
 
   /** A key may refer to the text, because V8 copies the name of a property. */
@@ -191,7 +192,7 @@ class PackedDecoder {
     const entries = length / itemsPerEntry;
     for (let i = 0; i < length; i += itemsPerEntry) {
       if (typeof items[i] !== 'number' && typeof items[i] !== 'bigint') continue;
-      if (entries > LIMITS.messageNumberKeysMax) throw undecodable(FAULT_TEXT.numbers);
+      if (entries > LIMITS.messageNumberKeysMax) throw undecodable(`${entries} entries exceed messageNumberKeysMax`);
       this.addWeight(numberKeyWeight(entries));
     }
     return items;

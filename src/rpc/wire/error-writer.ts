@@ -9,7 +9,7 @@ export function writeErrorBody(
   out: SendBuffer,
   load: number,
   error: RpcError,
-  dialect: Dialect = DIALECT.TYPED_ARRAYS,
+  dialect: Dialect = DIALECT.NUMBER_KEYS,
   headers?: Headers,
 ): void {
   const encoded = encodeError(error, dialect, headers);

@@ -3,11 +3,11 @@
  * build `Error`, `RegExp`, `Set`, typed-array and record objects from extension types, recurse to any depth, and
  * allocate an array of the announced length.
  *
- * The check neither recurses nor allocates. It accepts a single value that fills the bytes exactly, is nested no deeper
+ * The check neither recurses nor builds values. It accepts a single value that fills the bytes exactly, is nested no deeper
  * than `LIMITS.messageDepthMax`, weighs at most `LIMITS.messageElementsMax`, has only strings and integers as
  * map keys, and no extension type but -1 (timestamp), 0 (undefined) and the marks before their kind of value.
  */
-import { LIMITS } from '../../base/index.js';
+import { copyBytes, DENSE_SLOTS_MAX, LIMITS } from '../../base/index.js';
 import type { MessageFault } from './faults.js';
 import { isTypedArrayMark, MARK } from './marks.js';
 import { collectionWeight, numberKeyWeight, objectWeight, WEIGHT } from './weights.js';
@@ -40,13 +40,22 @@ const IN_MAP = 3;
 const IN_STRING = 4;
 /** For each level that is the content of a `Set` or `Map`: the number of entries. */
 const entries = new Float64Array(LIMITS.messageDepthMax + 1);
+/** For each level that is a map: its offset, and the integer key above which it is still to be listed as sparse. */
+const mapStarts = new Uint32Array(LIMITS.messageDepthMax + 1);
+const denseKeyMaxes = new Float64Array(LIMITS.messageDepthMax + 1);
 
-/** Returns a fault of the message in `bytes[start, end)`, or `undefined` when it may be decoded. */
+/** Of the last {@link checkMessage}. `sparseMaps` has offsets; `numberEntries` is the largest size of a collection with numeric keys. */
+export const findings = { sparseMaps: [] as number[], weight: 0, numbersWeight: 0, numberEntries: 0 };
+
+/** Returns a fault of the message in `bytes[start, end)`, or `undefined` if it may be decoded. `toEnd` weighs all of a heavy one. */
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: one loop on purpose: it runs for every message received
-export function checkMessage(bytes: Uint8Array, start: number, end: number): MessageFault | undefined {
+export function checkMessage(bytes: Uint8Array, start: number, end: number, toEnd = false): MessageFault | undefined {
   let at = start;
   let depth = 0;
   let budget = LIMITS.messageElementsMax;
+  if (findings.sparseMaps.length > 0) findings.sparseMaps = [];
+  findings.numbersWeight = 0;
+  findings.numberEntries = 0;
   remaining[0] = 1;
   containers[0] = IN_ARRAY;
   /** What the next array becomes. */
@@ -57,15 +66,19 @@ export function checkMessage(bytes: Uint8Array, start: number, end: number): Mes
       depth--;
     }
     if (at >= end) return 'truncated';
-    if (--budget < 0) return 'tooMany';
+    if (--budget < 0 && !toEnd) return 'tooMany';
     const left = remaining[depth] as number;
     remaining[depth] = left - 1;
     const token = bytes[at++] as number;
     const container = containers[depth] as number;
     // In a map an even number of values left means that this one is a key.
-    if (container === IN_OBJECT && (left & 1) === 0 && mayBeKey[token] === 0) {
+    if (container === IN_OBJECT && (left & 1) === 0) {
       const isMarkedString = next === IN_STRING || (token === 0xd4 && bytes[at] === MARK.STRING);
-      if (!isMarkedString) return at < end ? 'key' : 'truncated';
+      if (mayBeKey[token] === 0 && !isMarkedString) return at < end ? 'key' : 'truncated';
+      if (integerKey(token, bytes, at) > (denseKeyMaxes[depth] as number)) {
+        findings.sparseMaps.push(mapStarts[depth] as number);
+        denseKeyMaxes[depth] = Number.POSITIVE_INFINITY;
+      }
     }
     if (container === IN_STRING && mayBeKey[token] === 0) return 'extension';
 
@@ -74,9 +87,7 @@ export function checkMessage(bytes: Uint8Array, start: number, end: number): Mes
     if (shape === SCALAR) {
       at += width;
       if ((container === IN_SET || (container === IN_MAP && (left & 1) === 0)) && (token < 0xc0 || token > 0xc3)) {
-        const others = entries[depth] as number;
-        if (others > LIMITS.messageNumberKeysMax) return 'numbers';
-        budget -= numberKeyWeight(others);
+        budget -= weighNumberKey(entries[depth] as number);
       }
     } else if (shape >= EXTENSION) {
       if (shape === RESERVED) return 'reserved';
@@ -92,7 +103,7 @@ export function checkMessage(bytes: Uint8Array, start: number, end: number): Mes
       budget -= WEIGHT.EXTENSION;
       at += size;
     } else {
-      const size = width === 0 ? (inlineLengths[token] as number) : lengthField(bytes, at, width);
+      const size = lengthOf(token, bytes, at);
       at += width;
       if (shape === BYTES) {
         if (mayBeKey[token] === 0) budget -= WEIGHT.BINARY;
@@ -109,6 +120,8 @@ export function checkMessage(bytes: Uint8Array, start: number, end: number): Mes
         depth++;
         remaining[depth] = values;
         containers[depth] = shape === MAP ? IN_OBJECT : next;
+        mapStarts[depth] = at - width - 1;
+        denseKeyMaxes[depth] = shape === MAP ? DENSE_SLOTS_MAX * size : Number.POSITIVE_INFINITY;
         if (next !== IN_ARRAY) {
           if ((next === IN_MAP || next === IN_OBJECT) && values % 2 === 1) return 'extension';
           entries[depth] = next === IN_MAP ? values / 2 : values;
@@ -121,14 +134,54 @@ export function checkMessage(bytes: Uint8Array, start: number, end: number): Mes
   }
 }
 
+function weighNumberKey(entryCount: number): number {
+  const weight = Math.min(numberKeyWeight(entryCount), WEIGHT.CHECKED_KEY);
+  findings.numbersWeight += numberKeyWeight(entryCount) - weight;
+  findings.numberEntries = Math.max(findings.numberEntries, entryCount);
+  return weight;
+}
+
 function finished(at: number, end: number, budget: number): MessageFault | undefined {
+  findings.weight = LIMITS.messageElementsMax - budget;
   if (budget < 0) return 'tooMany';
   return at === end ? undefined : 'trailing';
 }
 
-/** Reads a big-endian length. Bytes past the end count as zero; the caller detects that the message is truncated. */
-function lengthField(bytes: Uint8Array, at: number, width: number): number {
+/** Copies a checked message, with a marked array for each of its sparse maps. msgpackr has no hook for building objects. */
+export function markSparseMaps(bytes: Buffer, start: number, end: number): Buffer {
+  const head = Buffer.of(0xd4, MARK.SPARSE, 0, 0xdd, 0, 0, 0, 0);
+  const copy = Buffer.allocUnsafe(end - start + head.length * findings.sparseMaps.length);
+  let from = start;
+  let to = 0;
+  for (const at of findings.sparseMaps.sort((a, b) => a - b)) {
+    const token = bytes[at] as number;
+    head.writeUInt32BE(2 * lengthOf(token, bytes, at + 1), 4);
+    copyBytes(bytes, from, at, copy, to);
+    copy.set(head, to + at - from);
+    to += at - from + head.length;
+    from = at + 1 + (widths[token] as number);
+  }
+  return copy.subarray(0, to + bytes.copy(copy, to, from, end));
+}
+
+/** An upper bound of the integer that a key stands for, and 0 for a name. A marked string may stand for any. */
+function integerKey(token: number, bytes: Uint8Array, at: number): number {
+  if (shapes[token] !== BYTES) return shapes[token] === SCALAR ? lengthOf(token, bytes, at) : 2 ** 32;
+  const start = at + (widths[token] as number);
+  const end = start + lengthOf(token, bytes, at);
   let value = 0;
+  for (let i = start; i < end; i++) {
+    const digit = (bytes[i] ?? 0) - 0x30;
+    if (digit < 0 || digit > 9 || i - start === 10) return 0;
+    value = 10 * value + digit;
+  }
+  return value;
+}
+
+/** Reads a length or an unsigned integer. Bytes past the end count as zero; the caller detects that the message is truncated. */
+function lengthOf(token: number, bytes: Uint8Array, at: number): number {
+  const width = widths[token] as number;
+  let value = inlineLengths[token] as number;
   for (let i = 0; i < width; i++) value = value * 256 + (bytes[at + i] ?? 0);
   return value;
 }
@@ -185,7 +238,7 @@ function fillTables(): void {
       inlineLengths[token] = token & inlineMask;
     }
   };
-  set(0x00, 0x7f, SCALAR, 0, 1); // positive fixint
+  set(0x00, 0x7f, SCALAR, 0, 1, 0x7f); // positive fixint
   set(0x80, 0x8f, MAP, 0, 0, 0x0f);
   set(0x90, 0x9f, ARRAY, 0, 0, 0x0f);
   set(0xa0, 0xbf, BYTES, 0, 1, 0x1f); // fixstr

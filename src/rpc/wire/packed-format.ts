@@ -57,10 +57,12 @@ export const SHAPE_SLOTS = 32;
 /** The keys of an object, in their order. */
 export class Shape {
   readonly keys: readonly string[];
+  readonly hasSparseKeys: boolean;
   private knownSavedBytes = 0;
 
-  constructor(keys: readonly string[]) {
+  constructor(keys: readonly string[], hasSparseKeys = false) {
     this.keys = keys;
+    this.hasSparseKeys = hasSparseKeys;
   }
 
   /** What a reference to this shape saves, and so adds to the message's size. */

@@ -75,8 +75,8 @@ export class Translation {
   private readonly path: (string | number)[] = [];
   private readonly name: string;
   private readonly dialect: Dialect;
-  private valueCount = 0;
-  private largest = { size: 0, text: '' };
+  /** The largest container, for the error of a message that exceeds a limit. */
+  largest = { size: 0, text: '' };
 
   /** @param name what the message is called in errors, such as `input` */
   constructor(name: string, dialect: Dialect) {
@@ -86,7 +86,6 @@ export class Translation {
 
   /** @throws RpcError `INPUT_INVALID` with the path to the first value that cannot be sent */
   copy(value: unknown): unknown {
-    this.valueCount++;
     switch (typeof value) {
       case 'string':
         return this.copyString(value);
@@ -103,11 +102,6 @@ export class Translation {
       default:
         return value;
     }
-  }
-
-  /** Describes the size of what was copied, for the error of a message with too many values. */
-  describeSize(): string {
-    return `the ${this.name} has ${formatCount(this.valueCount)} values (${this.largest.text})`;
   }
 
   private copyString(text: string): unknown {
@@ -166,16 +160,13 @@ export class Translation {
   }
 
   private copySet(set: ReadonlySet<unknown>): unknown {
-    const values = [...set];
-    if (!this.uses(DIALECT.COLLECTIONS)) return this.copyList(values);
-    this.checkNumbers(values);
-    return markSet(this.copyList(values));
+    const values = this.copyList([...set]);
+    return this.uses(DIALECT.COLLECTIONS) ? markSet(values) : values;
   }
 
   private copyMap(map: ReadonlyMap<unknown, unknown>): unknown {
     this.noteSize(map.size, 'entries');
     if (!this.uses(DIALECT.COLLECTIONS)) return this.copyUnmarked(map);
-    this.checkNumbers([...map.keys()]);
     return markMap([...map].flat(1).map((item, index) => this.copyAt(index, item)));
   }
 
@@ -218,14 +209,6 @@ export class Translation {
 
   private noteSize(size: number, unit: string): void {
     if (size > this.largest.size) this.largest = { size, text: `${this.location()} has ${formatCount(size)} ${unit}` };
-  }
-
-  private checkNumbers(keys: readonly unknown[]): void {
-    if (keys.length <= LIMITS.messageNumberKeysMax) return;
-    if (!keys.some((key) => typeof key === 'number' || typeof key === 'bigint')) return;
-    throw this.error(
-      `has more than ${LIMITS.messageNumberKeysMax} entries (${keys.length}), the limit for a Set of numbers or a Map with numbers as keys: send an array`,
-    );
   }
 
   private unsendable(kind: string): RpcError {

@@ -13,6 +13,7 @@ export const WEIGHT = {
   /** A timestamp or `undefined`. */
   EXTENSION: 3,
   BINARY: 9,
+  CHECKED_KEY: 2,
 } as const;
 
 const LARGE_OBJECT_KEYS = 1_024;
@@ -27,21 +28,13 @@ export function collectionWeight(items: number): number {
   return WEIGHT.OBJECT + items;
 }
 
-/**
- * A number in a `Set`, or as the key of a `Map`, takes up to 5 ns per other entry, because a sender can force hash
- * collisions.
- */
+/** A numeric key takes up to 5 ns per other entry if hashes collide. A check for collisions caps this at `CHECKED_KEY`. */
 export function numberKeyWeight(entries: number): number {
   return Math.floor(entries / 32);
 }
 
-/** How many values of one kind fill a message. */
-export const CAPACITY = {
-  objectKeys: LIMITS.messageElementsMax / (2 + LARGE_OBJECT_KEY_WEIGHT),
-  mapEntries: LIMITS.messageElementsMax / 4,
-  byteArrays: LIMITS.messageElementsMax / (1 + WEIGHT.BINARY),
-  dates: LIMITS.messageElementsMax / (1 + WEIGHT.EXTENSION),
-} as const;
+/** How many keys of one object fill a message. */
+export const OBJECT_KEYS_MAX = LIMITS.messageElementsMax / (2 + LARGE_OBJECT_KEY_WEIGHT);
 
 /** In MessagePack without marks. An empty binary has two bytes, and so has the shortest pair of a large map. */
 export const WEIGHT_PER_BYTE_MAX = Math.max(1 + WEIGHT.BINARY, 2 + LARGE_OBJECT_KEY_WEIGHT) / 2;

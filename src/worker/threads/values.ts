@@ -12,7 +12,9 @@ import {
   fieldOf,
   isError,
   isOperationError,
+  isSparse,
   LIMITS,
+  objectOf,
   originOf,
   ownMessage,
   RpcError,
@@ -67,7 +69,10 @@ export function pack<Special>(
         `a value is nested deeper than ${LIMITS.messageDepthMax}; does it refer to itself?`,
       );
     }
-    return mapItems(value as object, (item) => walk(item, isTransferred, depth + 1));
+    const copy = mapItems(value as object, (item) => walk(item, isTransferred, depth + 1));
+    // Cloning would make a sparse object dense, so its entries are sent. No other copied array has a named property.
+    const sendsEntries = isPlainObject(copy) && isSparse(Object.keys(copy));
+    return sendsEntries ? Object.assign(Object.entries(copy), { isObject: true }) : copy;
   };
   const data = walk(root, false, 0);
   for (const buffer of transfer ?? []) transferred.add(buffer);
@@ -80,6 +85,7 @@ export function unpack<Special>(packed: Packed<Special>, restore: (special: Spec
   const walk = (value: unknown): unknown => {
     if (typeof value !== 'object' || value === null) return value;
     if (types.isUint8Array(value)) return asBuffer(value);
+    if (Array.isArray(value) && 'isObject' in value) return objectOf(value.map(([key, item]) => [key, walk(item)]));
     const special = specials?.get(value);
     return special === undefined ? mapItems(value, walk) : restore(special);
   };
@@ -119,7 +125,7 @@ function isPlainObject(value: object): boolean {
 
 function mapItems(value: object, map: (item: unknown) => unknown): object {
   if (Array.isArray(value)) return Array.from(value, (item) => map(item));
-  if (isPlainObject(value)) return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, map(item)]));
+  if (isPlainObject(value)) return objectOf(Object.entries(value).map(([key, item]) => [key, map(item)]));
   if (types.isMap(value)) return new Map(Array.from(value, ([key, item]) => [map(key), map(item)]));
   return types.isSet(value) ? new Set(Array.from(value, (item) => map(item))) : value;
 }

@@ -6,9 +6,11 @@ import { HttpExchange } from '../../../src/http/exchange.js';
 import { readSettings } from '../../../src/http/options.js';
 import { readInputs } from '../../../src/http/request-body.js';
 import { decodedLater } from '../engine/decoded.js';
+import { withinMemory } from '../engine/memory.js';
 
 const settings = readSettings({ services: ['a.b'], messageBytesMax: 1_024, logger: silentLogger });
 const MESSAGES = [
+  [{ 1000: 1 }, { 0: 1, 900: 2, a: 3 }],
   { a: [1, 'ä', null, undefined, Number.NaN], bytes: Uint8Array.of(1, 2), date: new Date(5) },
   new Map([[1n, new Set([{ $date: 1 }])]]),
 ].map(stringifyMessage);
@@ -23,7 +25,7 @@ export async function fuzz(data: Buffer): Promise<void> {
   await decodedLater(['MESSAGE_UNDECODABLE', 'MESSAGE_TOO_LARGE'], async () => {
     for await (const message of readInputs(exchange, data[0] === 0 ? 'connect' : 'lines')) {
       const json = stringifyMessage(message);
-      deepStrictEqual(stringifyMessage(parseMessage(json)), json);
+      deepStrictEqual(stringifyMessage(withinMemory(json.length, () => parseMessage(json))), json);
     }
   });
   exchange.end();

@@ -4,8 +4,10 @@ import { encodePacked } from '../../../src/rpc/messages/packed-encoder.js';
 import { decodeMessage, encodeMessage, joinedMessage } from '../../../src/rpc/wire/message.js';
 import { isPacked } from '../../../src/rpc/wire/packed-format.js';
 import { decoded } from '../engine/decoded.js';
+import { withinMemory } from '../engine/memory.js';
 
 const VALUES = [
+  [{ 1000: 1 }, { 1000: 2 }, { 0: 1, 900: 2, a: 3 }],
   [{ id: 1, to: 'Zoë' }, { id: 2, to: 'a text of more than thirty-two units' }, {}],
   [0, -1, -100, -1_000, -100_000, 255, 256, 65_536, 1.5, 5n, null, true, false, undefined, 'ä', []],
   { dates: [new Date(1_000), new Date(1_500), new Date(-1)], bytes: Buffer.from('bytes'), long: 'x'.repeat(256) },
@@ -39,7 +41,9 @@ export function fuzz(data: Buffer): void {
 
 /** Whatever is decoded makes the same round trip in both formats. */
 function check(data: Buffer): void {
-  const value = [decoded(['MESSAGE_UNDECODABLE'], () => decodePacked(data, 0, data.length))];
+  const value = [
+    decoded(['MESSAGE_UNDECODABLE'], () => withinMemory(data.length, () => decodePacked(data, 0, data.length))),
+  ];
   const packed = encodePacked(value);
   if (packed === undefined) return;
   const viaPacked = decodePacked(packed.bytes, packed.start, packed.end);

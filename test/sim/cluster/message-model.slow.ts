@@ -197,7 +197,9 @@ describe('the message model, over calls', () => {
       output = { counts: Object.fromEntries(entries.slice(0, count)) };
       const error = await world.run(failureOf(mirror.make(null)));
       expect(error).to.include({ reason: 'MESSAGE_TOO_LARGE', maybeExecuted: true });
-      expect(error.message).to.include(`output.counts has ${shown} keys`).and.include('fewer than 50,000 keys');
+      expect(error.message)
+        .to.include(`output.counts has ${shown} keys`)
+        .and.include(`count as ${(10 * count + 5).toLocaleString('en')}, but the limit is 500,000`);
       expect(error.message).to.include('as a Map or as two arrays');
     }
     output = new Map(entries);

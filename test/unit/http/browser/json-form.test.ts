@@ -73,7 +73,7 @@ describe('the JSON form of messages', () => {
       { $set: {} },
       { $map: [[1]] },
       { $object: [] },
-      { $set: Array.from({ length: 2_049 }, (_, index) => index) },
+      { $set: Array.from({ length: 2_049 }, () => 1) },
     ];
     for (const json of invalid) expect(() => parseMessage(JSON.stringify(json))).to.throw(TypeError);
     expect(() => parseMessage(`${'['.repeat(1_000)}${']'.repeat(1_000)}`)).to.throw('nested deeper than 64');

@@ -335,16 +335,10 @@ describe('the check of messages', () => {
     }
   });
 
-  it('bounds the numbers in a Set and as keys of a Map, whose hashes can be chosen to be equal', () => {
+  it('accepts a large Set or Map of strings', () => {
     const numbers = (count: number) => Array.from({ length: count }, (_, i) => i);
-    const max = LIMITS.messageNumberKeysMax;
-    const set = (count: number) => Buffer.concat([hex('d47300'), encoded(numbers(count))]);
-    expect(faultOf(set(max))).to.equal(undefined);
-    expect(faultOf(set(max + 1))).to.equal('numbers');
-    expect(faultOf(Buffer.concat([hex('98'), ...numbers(8).map(() => set(max))]))).to.equal('tooMany');
     expect(faultOf(encoded(new Set(numbers(100_000).map(String))))).to.equal(undefined);
     expect(faultOf(encoded(new Map(numbers(50_000).map((n) => [`${n}`, n]))))).to.equal(undefined);
-    expect(() => encodeMessage({ ids: new Set(numbers(max + 1)) })).to.throw(RpcError, /^input\.ids has more than/);
   });
 
   it('rejects the reserved byte', () => {

@@ -139,7 +139,7 @@ describe('the packed format', () => {
     ['deep arrays', envelope(`${'91'.repeat(65)}01`), 'nested deeper'],
     ['deep objects', envelope(`${'de0001a0'.repeat(65)}01`), 'nested deeper'],
     ['half an entry of a Map', envelope('d4 6d 00 91 01'), 'type marker'],
-    ['too many numbers in a Set', envelope(`d4 73 00 dc 08 01 ${'01'.repeat(2_049)}`), 'more than 2048 numbers'],
+    ['too many numbers in a Set', envelope(`d4 73 00 dc 08 01 ${'01'.repeat(2_049)}`), '2049 entries exceed'],
     ['an unknown extension', envelope('d4 72 00 90'), 'unsupported extension'],
     ['another packed message', envelope(envelope('01').toString('hex')), 'unexpected byte 0xc9'],
   ];

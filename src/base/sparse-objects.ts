@@ -1,0 +1,37 @@
+/**
+ * V8 stores an object's integer keys in an array as long as the largest key, so `{ 1000: 1 }` takes 12 kB if it is built by
+ * assignment, spread, `Object.fromEntries` or structured cloning. Build the objects of users' data with these functions.
+ */
+
+/** Up to this many slots per key, that array is not much larger than a hash table. */
+export const DENSE_SLOTS_MAX = 8;
+
+export function isSparse(keys: readonly string[]): boolean {
+  // The first test saves converting names, whose letters come after the digits.
+  for (const key of keys) if (key.charCodeAt(0) <= 0x39 && +key > DENSE_SLOTS_MAX * keys.length) return true;
+  return false;
+}
+
+/** Makes an empty object store integer keys in a hash table, as V8 does permanently after a key of 2^29 or more. */
+export function makeSparse(object: Record<string, unknown>): Record<string, unknown> {
+  object[1_000_000_000] = 0;
+  Reflect.deleteProperty(object, 1_000_000_000);
+  return object;
+}
+
+/** Like `Object.fromEntries`. */
+export function objectOf(entries: readonly (readonly [string, unknown])[]): Record<string, unknown> {
+  const object = isSparse(entries.map(([key]) => key)) ? makeSparse({}) : {};
+  for (const [key, value] of entries) {
+    // An assignment to `__proto__` would replace the prototype, and one to a key of a frozen prototype would throw.
+    if (!(key in Object.prototype)) object[key] = value;
+    else Object.defineProperty(object, key, { value, writable: true, enumerable: true, configurable: true });
+  }
+  return object;
+}
+
+/** Like `{ ...object }`. */
+export function shallowCopy(object: object, keys = Object.keys(object)): Record<string, unknown> {
+  if (!isSparse(keys)) return { ...object };
+  return Object.setPrototypeOf(Object.assign(makeSparse(Object.setPrototypeOf({}, null)), object), Object.prototype);
+}
