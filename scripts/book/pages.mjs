@@ -106,7 +106,7 @@ ${sections.reverse().join('\n\n')}
 
 | Feature | Limit |
 |---|---|
-| [Messages](services.md#message-types) | Within \`messageElementsMax\`, a date or \`Map\` entry counts as 4 values. A byte array counts as 10, as does each key of an object with more than 1,024 keys. |
+| [Messages](services.md#message-types) | Within \`messageElementsMax\`, a date or \`Map\` entry counts as 4 values, a set entry as 2, and a numeric key adds up to 2. A byte array counts as 10, as does each key of an object with more than 1,024 keys. |
 | [Worker pools](../guide/worker-pools.md) | 1,024 threads per pool. Queue metrics cover 256 methods. |
 | [Retries](retries.md) | \`RpcError.attempts\` lists 10 attempts. |
 | [Draining](../guide/deploying.md#draining-a-worker) | If the directors do not confirm within 3 s that a draining node has released its locks, the node lets them expire. |
