@@ -1,7 +1,7 @@
 import * as v from 'valibot';
 import { isFailureId, isNodeId, LIMITS, RPC_CODES, RpcError } from '../../base/index.js';
 import type { InputOf } from '../../rpc/index.js';
-import { type JobOperation, type JobService, toBytes } from '../protocol/messages.js';
+import { detailsBytes, type JobOperation, type JobService } from '../protocol/messages.js';
 import { JOB_PRIORITIES, JOB_STATES } from '../protocol/status.js';
 import { KEEP_MS_MIN } from './retention.js';
 
@@ -79,7 +79,7 @@ const error = v.object({
   reason: token,
   message: text(LIMITS.jobErrorCharsMax),
   maybeExecuted: v.boolean(),
-  details: v.optional(v.custom((details) => toBytes([[details]], 'details').length <= LIMITS.jobDetailsBytesMax)),
+  details: v.optional(v.custom((details) => detailsBytes([[details]]) <= LIMITS.jobDetailsBytesMax)),
   cause: v.optional(text(LIMITS.jobErrorCharsMax)),
   failureId: v.optional(v.custom<string>(isFailureId)),
   failedNode: v.optional(v.custom<string>(isNodeId)),

@@ -1,6 +1,7 @@
 /** The messages of durable jobs. Inputs and results are encoded messages, which directors do not interpret. */
 import { type NodeId, type PeerIdentity, RpcError } from '../../base/index.js';
 import {
+  DIALECT,
   decodeMessage,
   defineService,
   encodeMessage,
@@ -297,6 +298,15 @@ export type FinalReport = ReportBase &
 /** @throws RpcError `INPUT_INVALID` for a value that no message can hold */
 export function toBytes(value: unknown, name: string): Uint8Array {
   return Buffer.from(joinedMessage(encodeMessage(value, name)));
+}
+
+/**
+ * The encoded size of an error's details. They become part of a job's record, which directors of earlier releases must decode.
+ *
+ * @throws RpcError if those could not
+ */
+export function detailsBytes(details: unknown): number {
+  return joinedMessage(encodeMessage(details, 'details', DIALECT.TYPED_ARRAYS)).length;
 }
 
 /** @throws RpcError `MESSAGE_UNDECODABLE` */

@@ -14,7 +14,7 @@ import {
   withoutInternalDetails,
 } from '../../base/index.js';
 import { isHandlerFailure, type LocalCall } from '../../rpc/index.js';
-import { clip, type FailureReport, fromBytes, toBytes } from '../protocol/messages.js';
+import { clip, detailsBytes, type FailureReport, fromBytes, toBytes } from '../protocol/messages.js';
 import { REJECTED_INPUT_MESSAGE } from '../protocol/status.js';
 
 /** @param call `undefined` if the server has not admitted it */
@@ -92,7 +92,7 @@ function nameOf(thrown: unknown): string {
 function smallCopy(details: unknown): unknown {
   try {
     // The arrays stand for the levels of the report around them.
-    const fits = toBytes([[[[[details]]]]], 'details').length <= LIMITS.jobDetailsBytesMax;
+    const fits = detailsBytes([[[[[details]]]]]) <= LIMITS.jobDetailsBytesMax;
     return fits ? fromBytes(toBytes(details, 'details')) : undefined;
   } catch {
     return undefined;

@@ -4,6 +4,7 @@ import { hashOf } from '../../../../src/base/hash-flooding.js';
 import { RpcError } from '../../../../src/base/index.js';
 import { parseMessage, stringifyMessage } from '../../../../src/http/browser/index.js';
 import { publicError } from '../../../../src/http/errors.js';
+import { failureReport } from '../../../../src/jobs/runner/failure-report.js';
 import { captureMessage } from '../../../../src/rpc/messages/encoding.js';
 import { dialectOf, FEATURES } from '../../../../src/rpc/wire/hello.js';
 import { isPackedMessage, received, sent } from './packed/codec.js';
@@ -74,6 +75,14 @@ describe('a Set or Map with many numeric keys', () => {
         .to.throw(RpcError, `the input has ${excess} (input.ids`)
         .that.satisfies((error: RpcError) => publicError(error, undefined).message === `the input has ${excess}`);
     }
+  });
+
+  it("leaves them out of a job's error, whose record an earlier director must decode", () => {
+    const detailsOf = (count: number) =>
+      failureReport('token', new RpcError('NOT_FOUND', 'unknown ids', { details: new Set(numbers(count)) }), undefined)
+        .error.details;
+    expect(detailsOf(2_000)).to.have.length(2_000);
+    expect(detailsOf(2_100)).to.equal(undefined);
   });
 
   it('counts 4 values for each number in a large Set', () => {
