@@ -45,21 +45,15 @@ describe('a caller that knows of no request', () => {
   });
 
   it('fails if its first row would be taken for the request', async () => {
-    for (const rows of [
-      [{ id: 1 }, { id: 2 }],
-      ['a', 'b'],
-    ]) {
-      expect(await errorOf(client.service(Earlier).any(rows))).to.include({
-        reason: 'INPUT_INVALID',
-        maybeExecuted: true,
-      });
-    }
+    const error = await errorOf(client.service(Earlier).any([{ id: 1 }, { id: 2 }]));
+    expect(error).to.include({ reason: 'INPUT_INVALID', maybeExecuted: true });
   });
 
   it('may send the request as its first message', async () => {
     const { any, keyed } = client.service(Earlier);
     expect(await any([{ album: 'a' }, CHUNK, CHUNK])).to.equal(2);
     expect(await any([{ table: 'a' }, { id: 1 }, { id: 2 }])).to.equal(2);
+    expect(await any(['notes.txt', 'a', 'b'])).to.equal(2);
     expect(await keyed([CHUNK, CHUNK, CHUNK])).to.equal(2);
     expect(await client.clientStream({ name: 'files.any', definition: upload }, [1, 2, 3])).to.equal(2);
   });
