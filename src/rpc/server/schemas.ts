@@ -1,5 +1,5 @@
 /** Runs the schemas of a method. They are application code, so whatever they throw must pass `handlerError`. */
-import { isPromise, RpcError, schemaMismatch, setOrigin } from '../../base/index.js';
+import { isOperationError, isPromise, RpcError, schemaMismatch, setOrigin } from '../../base/index.js';
 import { describeIssue, plainIssue } from '../schema-issues.js';
 import type { AnyMethod } from '../service.js';
 import type { FailedCall, FailureLog } from './failure-log.js';
@@ -13,21 +13,48 @@ import { handlerError } from './handler-error.js';
  */
 export function checkInput(call: Call, log: FailureLog, schema: Schema, message: unknown, number?: number): unknown {
   if (schema === undefined) return message;
-  const result = schema['~standard'].validate(message);
+  // The messages of a stream need a synchronous result.
+  const result = number === undefined ? validate(schema, message) : schema['~standard'].validate(message);
   return isPromise(result) ? awaitInput(call, log, result) : unwrap(result, 'input', number);
 }
 
 /** @throws RpcError `OUTPUT_INVALID` with `details.issues` */
 export function checkOutput(schema: Schema, message: unknown): unknown {
   if (schema === undefined) return message;
-  const result = schema['~standard'].validate(message);
+  const result = validate(schema, message);
   return isPromise(result) ? result.then((settled) => unwrap(settled, 'output')) : unwrap(result, 'output');
+}
+
+/** The caller's error for what a stream's input schema has thrown. An `RpcError` that the schema has created stays as it is. */
+export function streamSchemaError(thrown: unknown, call: Call, log: FailureLog): RpcError {
+  return thrown instanceof RpcError && !isOperationError(thrown) ? thrown : handlerError(thrown, call, log);
+}
+
+/**
+ * zod first tries a schema synchronously, and drops the promise of an asynchronous refinement, whose rejection then ends the
+ * process. So a zod schema that has turned out to be asynchronous is run through zod's own interface.
+ */
+function validate(schema: NonNullable<Schema>, message: unknown): SchemaResult | Promise<SchemaResult> {
+  const standard = schema['~standard'];
+  if (standard.vendor !== 'zod' || !('safeParseAsync' in schema)) return standard.validate(message);
+  if (asynchronous.has(schema)) {
+    const parsed = (schema as ZodSchema).safeParseAsync(message);
+    return parsed.then(({ data, error }) => (error === undefined ? { value: data } : { issues: error.issues }));
+  }
+  const result = standard.validate(message);
+  if (!isPromise(result)) return result;
+  // zod also returns a promise if a synchronous refinement throws.
+  return result.then((settled) => {
+    asynchronous.add(schema);
+    return settled;
+  });
 }
 
 function awaitInput(call: Call, log: FailureLog, result: Promise<SchemaResult>): Promise<unknown> {
   return result.then(unwrap, (thrown: unknown) => {
     // Nothing else logs an exception after the end of its call. Unlike a handler's, this one is no reaction to the signal.
-    throw call.done ? handlerError(thrown, call, log) : thrown;
+    if (call.done === true) handlerError(thrown, call, log);
+    throw thrown;
   });
 }
 
@@ -47,4 +74,9 @@ type Call = FailedCall & { readonly done?: boolean };
 type Schema = AnyMethod['input'];
 type SchemaResult = Awaited<ReturnType<NonNullable<Schema>['~standard']['validate']>>;
 
+interface ZodSchema {
+  safeParseAsync(value: unknown): Promise<{ data?: unknown; error?: { issues: NonNullable<SchemaResult['issues']> } }>;
+}
+
+const asynchronous = new WeakSet<object>();
 const ISSUES_MAX = 16;

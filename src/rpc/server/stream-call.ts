@@ -32,7 +32,7 @@ import { writeHeadersOf } from './lane.js';
 import { missingRequestCheck } from './missing-request.js';
 import { type Ending, recordEnd } from './outcome.js';
 import { throwIfRevoked } from './revocation.js';
-import { checkInput, checkOutput } from './schemas.js';
+import { checkInput, checkOutput, streamSchemaError } from './schemas.js';
 import type { ServerCall } from './server-call.js';
 import { StreamInput } from './stream-input.js';
 import { checkAndHandle } from './unary-calls.js';
@@ -322,7 +322,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     this.started = true;
     checked.then(
       (request) => (this.answered ? this.finish() : this.startOrDefer(call, request)),
-      (thrown: unknown) => this.rejectUnstarted(call.abortReason ?? handlerError(thrown, call, failureLog)),
+      (thrown: unknown) => this.rejectUnstarted(call.abortReason ?? streamSchemaError(thrown, call, failureLog)),
     );
   }
 
@@ -333,7 +333,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     try {
       return rootContext.run(() => checkInput(call, failureLog, schema, message, number));
     } catch (thrown) {
-      throw handlerError(thrown, call, failureLog);
+      throw streamSchemaError(thrown, call, failureLog);
     }
   }
 

@@ -67,6 +67,7 @@ export const EVENTS: Record<string, CallEvent> = {
   },
   'the input schema raises an RpcError': { input: notFound },
   'the input schema raises an RpcError later': { ...ASYNCHRONOUS, input: async () => notFound() },
+  'the input schema asks for a retry': { input: () => raise(RpcError.of('OVERLOADED', 'the catalogue is busy')) },
   'the input schema passes on the error of a nested call': {
     input: () => raise(operationError('METHOD_UNKNOWN', 'no worker serves stock.count')),
   },
