@@ -7,9 +7,15 @@ export function rejectCollidingKeys(keys: readonly unknown[]): void {
   for (let buckets = 32; buckets < hashes.length; buckets *= 2) {
     const lengths = new Uint32Array(buckets);
     let collisions = 0;
-    // A table grows at 2 keys per bucket. Ordinary keys then have 2 collisions per bucket.
-    for (const hash of hashes.slice(0, 2 * buckets)) collisions += (lengths[hash & (buckets - 1)] as number)++;
-    if (collisions > 12 * buckets) throw new TypeError(`a Set or Map has ${hashes.length} keys with colliding hashes`);
+    // A table grows at 2 keys per bucket. Ordinary keys then have 2 collisions per bucket, and 6 times that is allowed.
+    for (const hash of hashes.slice(0, 2 * buckets)) {
+      const bucket = hash & (buckets - 1);
+      const length = lengths[bucket] ?? 0;
+      collisions += length;
+      lengths[bucket] = length + 1;
+    }
+    if (collisions > 12 * buckets)
+      throw new TypeError(`a Set or Map has ${hashes.length} keys with colliding hashes or many repeats`);
   }
 }
 

@@ -33,5 +33,7 @@ export function objectOf(entries: readonly (readonly [string, unknown])[]): Reco
 /** Like `{ ...object }`. */
 export function shallowCopy(object: object, keys = Object.keys(object)): Record<string, unknown> {
   if (!isSparse(keys)) return { ...object };
-  return Object.setPrototypeOf(Object.assign(makeSparse(Object.setPrototypeOf({}, null)), object), Object.prototype);
+  // Without a prototype, `__proto__` is assigned like any other key.
+  const copy = makeSparse(Object.setPrototypeOf({}, null));
+  return Object.setPrototypeOf(Object.assign(copy, object), Object.prototype);
 }

@@ -68,7 +68,7 @@ export const RPC_REASONS = {
     againstPeer: false,
     passing: 'no',
     meaning: 'a message exceeds messageBytesMax or has too many values',
-    remedy: 'stream it in parts, or raise `rpc.messageBytesMax` on both sides',
+    remedy: 'stream it in parts; if it has too many bytes, you can raise `rpc.messageBytesMax` on both sides',
   },
   MESSAGE_UNDECODABLE: {
     code: 'INVALID_ARGUMENT',

@@ -44,8 +44,16 @@ const entries = new Float64Array(LIMITS.messageDepthMax + 1);
 const mapStarts = new Uint32Array(LIMITS.messageDepthMax + 1);
 const denseKeyMaxes = new Float64Array(LIMITS.messageDepthMax + 1);
 
-/** Of the last {@link checkMessage}. `sparseMaps` has offsets; `numberEntries` is the largest size of a collection with numeric keys. */
-export const findings = { sparseMaps: [] as number[], weight: 0, numbersWeight: 0, numberEntries: 0 };
+/** What the last {@link checkMessage} has found. */
+export const findings = {
+  /** The offsets of the maps with sparse integer keys. */
+  sparseMaps: [] as number[],
+  weight: 0,
+  /** What numeric keys add to the weight for a receiver that does not check them. */
+  numbersWeight: 0,
+  /** The size of the largest collection with numeric keys. */
+  numberEntries: 0,
+};
 
 /** Returns a fault of the message in `bytes[start, end)`, or `undefined` if it may be decoded. `toEnd` weighs all of a heavy one. */
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: one loop on purpose: it runs for every message received

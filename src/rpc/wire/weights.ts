@@ -13,6 +13,7 @@ export const WEIGHT = {
   /** A timestamp or `undefined`. */
   EXTENSION: 3,
   BINARY: 9,
+  /** A numeric key that is checked for collisions. */
   CHECKED_KEY: 2,
 } as const;
 
