@@ -4,13 +4,7 @@
  */
 import { isDate, isPromise, LIMITS, operationErrorFrom, shallowCopy } from '../../base/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
-import {
-  type ClientInterceptor,
-  type ClientInvoke,
-  chainClient,
-  hasStreamInput,
-  hasStreamResult,
-} from '../interceptor.js';
+import { type ClientInterceptor, type ClientInvoke, hasStreamInput, hasStreamResult } from '../interceptor.js';
 import { captureMessage } from '../messages/encoding.js';
 import { isCollection } from '../messages/source-kinds.js';
 import type { MethodKind } from '../service.js';
@@ -33,14 +27,10 @@ export function capturingChain<Options extends CallOptions>(
   const send = withPreparedInput(captureInput, start);
   const innermost: ClientInvoke<Options> = (request) => ownStream(caller, request, send);
   if (interceptors.length === 0) return innermost;
-  const layers = interceptors.map(
-    (each): ClientInterceptor<Options> =>
-      (next) =>
-        interceptorLayer(caller, each, next),
-  );
+  const chain = interceptors.reduceRight((next, each) => interceptorLayer(caller, each, next), innermost);
   const intercept = withPreparedInput(
     (method, input) => copyInput(method.definition.kind, input),
-    withOperationErrors(chainClient(layers, innermost)),
+    withOperationErrors(chain),
   );
   return (request) => ownStream(caller, request, intercept, true);
 }

@@ -13,13 +13,14 @@ import {
   type ClientInterceptor,
   type ClientInvoke,
   type ClientRequest,
+  chainClient,
   hasStreamInput,
   hasStreamResult,
   streamOf,
 } from '../interceptor.js';
 import { override } from '../messages/override.js';
 import { iteratorOf } from '../messages/source.js';
-import { hasMethod, isOpenBeforeRead } from '../messages/source-kinds.js';
+import { hasMethod, isNodeStream, isOpenBeforeRead } from '../messages/source-kinds.js';
 import { messagesOf } from '../stream-input.js';
 import { ownStream } from './owned-stream.js';
 import type { CallerLifetime } from './retry-wait.js';
@@ -35,12 +36,16 @@ export function interceptorLayer<Options extends CallOptions>(
 ): ClientInvoke<Options> {
   /** An abandoned interceptor may yet read its input, so a retry with that input waits until it has finished. */
   const abandoned = new WeakMap<object, Promise<unknown>>();
-  const intercepted = interceptor((request) => {
+  const intercepted = chainClient([interceptor], (request) => {
     const result = next(request);
     ((request as Link)[CALL] ?? (request.options as Link | undefined)?.[CALL])?.observeNext(result);
     return result;
   });
-  const invoke = owningInput(caller, intercepted);
+  // Each interceptor gets its input as a call does, because an outer one may retry with an input that this one has wrapped.
+  const invoke: ClientInvoke<Options> = (request) =>
+    hasStreamInput(request.method.definition.kind)
+      ? ownStream(caller, request, intercepted, true)
+      : intercepted(request);
   return (given) => {
     const { kind } = given.method.definition;
     const messages = hasStreamInput(kind) ? messagesOf(given.input) : undefined;
@@ -52,20 +57,8 @@ export function interceptorLayer<Options extends CallOptions>(
     const started = (input && abandoned.get(input))?.then(() => invoke(request)) ?? invoke(request);
     if (!hasStreamResult(kind)) return call !== undefined && isPromise(started) ? call.wait(started) : started;
     const replies = streamOf(started) as AsyncIterable<unknown>;
-    return call?.read(replies) ?? replies;
-  };
-}
-
-/** Gives an interceptor its input as a call gets it, because an outer one may retry with an input that this one has wrapped. */
-function owningInput<Options extends CallOptions>(
-  caller: CallerLifetime,
-  invoke: ClientInvoke<Options>,
-): ClientInvoke<Options> {
-  const invokeStream: ClientInvoke<Options> = (request) => streamOf(invoke(request));
-  return (request) => {
-    const { kind } = request.method.definition;
-    if (!hasStreamInput(kind)) return invoke(request);
-    return ownStream(caller, request, hasStreamResult(kind) ? invokeStream : invoke, true);
+    // An outer interceptor may use the methods of a Node.js stream.
+    return call === undefined || isNodeStream(replies) ? replies : call.read(replies);
   };
 }
 

@@ -117,13 +117,16 @@ class StreamOwner implements Holder {
     return messages;
   }
 
-  /** Returns the options of the call. @throws RpcError if they are invalid */
+  /** Returns the options of the call. @throws RpcError if they are invalid, or an interceptor has piped the input too late */
   begin<Options extends CallOptions>(given: Options): Options {
     const options = CALL_OPTIONS.read(given);
     const outerSignal = options.ownerSignal;
     const ownerSignal = eitherSignal(outerSignal, this.controller.signal) as AbortSource;
     if (this.use !== undefined) {
-      this.use.origin = (outerSignal && origins.get(outerSignal)) ?? this.use;
+      const origin = (outerSignal && origins.get(outerSignal)) ?? this.use;
+      // Only for a new wrapper, because a later pipe does not feed it.
+      if (origin !== this.use && origin !== this.use.origin) origin.meter?.requireWholePipe();
+      this.use.origin = origin;
       origins.set(ownerSignal, this.use.origin);
       // An abort releases the input even if the caller never reads the replies.
       this.callerSignal = watchSignals(options);

@@ -1,10 +1,9 @@
 import { PassThrough, pipeline, type Readable } from 'node:stream';
 import { types } from 'node:util';
 import { isPipelineSource, type Messages } from '../stream-input.js';
-import { FlowHold } from './flow-hold.js';
 import { InputUse } from './input-use.js';
 import { override } from './override.js';
-import { hasMethod, isCollectionIterator, isLibraryStream, isNodeStream } from './source-kinds.js';
+import { hasMethod, isCollectionIterator, isNodeStream } from './source-kinds.js';
 
 /**
  * Returns an iterable that yields all that `source` produces from now on. Most sources wait for their reader, or can be made to
@@ -15,8 +14,6 @@ export function attach(source: unknown): Messages {
     if (hasMethod(source, 'arrayBuffer')) return (source as Blob).stream();
     return typeof source === 'function' ? piped(source) : adapterOf(source, piped);
   }
-  if (isLibraryStream(source) && (source as Readable).listenerCount('data') > 0)
-    return adapterOf(source as Readable, piped);
   if (isCollectionIterator(source)) return adapterOf(source, overridable);
   return isIterableEmitter(source) ? subscribe(source) : (source as Messages);
 }
@@ -44,8 +41,6 @@ function adapterOf<Source extends object>(source: Source, create: (source: Sourc
 
 /** An error of the source destroys the result, and so reaches the reader. */
 function piped(source: object): Readable {
-  InputUse.find(source as Readable)?.requireWhole();
-  FlowHold.of(source)?.release();
   const adapter = new PassThrough({ objectMode: true, highWaterMark: 1 });
   InputUse.of(adapter).hasOneReader = true;
   return pipeline(source as Readable, adapter, () => undefined);

@@ -43,8 +43,8 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
   /** Takes hold of what a handler or another function has returned, so that nothing is lost before the first read. */
   static hold(returned: unknown): MessageSource {
     const messages = attach(returned);
-    FlowHold.of(messages)?.hold(true);
     if (isNodeStream(messages)) InputUse.of(messages);
+    FlowHold.of(messages)?.hold(true);
     return new MessageSource(messages);
   }
 

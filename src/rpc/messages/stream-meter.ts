@@ -1,5 +1,6 @@
-import type { Readable } from 'node:stream';
+import { PassThrough, pipeline, Readable } from 'node:stream';
 import { operationError, type RpcError } from '../../base/index.js';
+import { FlowHold } from './flow-hold.js';
 import { override } from './override.js';
 import { isLibraryStream } from './source-kinds.js';
 
@@ -11,10 +12,16 @@ export class StreamMeter {
   isInCall = true;
   private readonly stream: Readable & StreamState;
   /** Whether it has emitted data that no reader had asked for. */
-  private hasFlowed = false;
+  private hasFlowed: boolean;
+  private isPiped = false;
+  /** Whether the latest pipe of this call began after data had gone to a listener or an earlier pipe. */
+  private isPipeLate = false;
 
   constructor(stream: Readable) {
     this.stream = stream;
+    // A program may join a live stream late on purpose, but not a file.
+    const isWatchedFile = 'path' in stream && 'bytesRead' in stream && stream.listenerCount('data') > 0;
+    this.hasFlowed = isWatchedFile && stream.readableFlowing === true && stream.readableDidRead;
     override(stream, 'emit', (emit) => (event: string | symbol, ...args: unknown[]) => {
       if (event === 'data') {
         this.emitted += this.sizeOf(args[0]);
@@ -27,6 +34,13 @@ export class StreamMeter {
       this.hasFlowed = false;
       return unshift(chunk, encoding);
     });
+    override(stream, 'pipe', (pipe) => (destination, options) => {
+      this.isPipeLate = this.isInCall && this.hasFlowed && (this.isPiped || !this.isHandedOver);
+      this.isPiped = true;
+      return pipe(destination, options);
+    });
+    // The iterator of a subclass may yield something other than the chunks, such as lines.
+    if (stream instanceof Readable && stream[Symbol.asyncIterator] !== Readable.prototype[Symbol.asyncIterator]) return;
     override(stream, Symbol.asyncIterator, (iterate) => () => (this.isInCall ? this.checked(iterate) : iterate()));
   }
 
@@ -37,14 +51,22 @@ export class StreamMeter {
 
   /** @throws RpcError `INPUT_INVALID` if a reader that began now would miss data */
   requireWhole(): void {
-    const { stream } = this;
-    // A listener that has paused the stream and left has taken its part on purpose.
-    const isHandedOver = stream.readableFlowing === false && stream.listenerCount('data') === 0 && stream.readable;
     // A pipe of `streamx` takes data without an event.
-    if ((this.hasFlowed && !isHandedOver) || stream._readableState?.pipeTo) throw missedError();
+    if ((this.hasFlowed && !this.isHandedOver) || this.stream._readableState?.pipeTo) throw missedError();
   }
 
-  private checked<Iterator extends AsyncIterator<unknown>>(iterate: () => Iterator): Iterator {
+  /** @throws RpcError `INPUT_INVALID` if the latest pipe has missed data */
+  requireWholePipe(): void {
+    if (this.isPipeLate) throw missedError();
+  }
+
+  /** A listener that has paused the stream and left has taken its part on purpose. */
+  private get isHandedOver(): boolean {
+    const { stream } = this;
+    return stream.readableFlowing === false && stream.listenerCount('data') === 0 && stream.readable;
+  }
+
+  private checked(iterate: () => StreamIterator): StreamIterator {
     const { stream } = this;
     this.requireWhole();
     let delivered = this.emitted;
@@ -56,7 +78,7 @@ export class StreamMeter {
       }
       return result;
     };
-    const iterator = iterate();
+    const iterator = isLibraryStream(stream) && stream.listenerCount('data') > 0 ? iterateByPipe(stream) : iterate();
     override(iterator as AsyncIterator<unknown>, 'next', (next) => () => next().then(check));
     return iterator;
   }
@@ -65,6 +87,15 @@ export class StreamMeter {
     return this.hasObjects ? 1 : ((chunk as Buffer | null)?.length ?? 1);
   }
 }
+
+/** The stream's own iterator would miss what flows to a `data` listener. */
+function iterateByPipe(stream: Readable): StreamIterator {
+  FlowHold.of(stream)?.release();
+  const adapter = new PassThrough({ objectMode: true, highWaterMark: 1 });
+  return pipeline(stream, adapter, () => undefined)[Symbol.asyncIterator]();
+}
+
+type StreamIterator = ReturnType<Readable[typeof Symbol.asyncIterator]>;
 
 function missedError(): RpcError {
   return operationError('INPUT_INVALID', "a pipe, a 'data' listener or another reader has taken a part of this stream");

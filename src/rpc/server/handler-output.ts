@@ -37,7 +37,7 @@ export class HandlerOutput {
   /** Takes ownership of what a handler or an interceptor has returned, and returns the stream for the next interceptor. */
   adopt(result: unknown): unknown {
     // The interceptor may have added a listener before it passed the stream on.
-    FlowHold.of(result)?.hold(true);
+    if (this.sources.has(result)) FlowHold.of(result)?.hold(true);
     if (this.sources.has(result) || this.promises?.has(result) === true) return result;
     if (isPromise(result)) {
       const promise = result.then((resolved) => this.adopt(resolved));

@@ -1,4 +1,5 @@
 import { EventEmitter, on, once } from 'node:events';
+import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { PassThrough, Readable, Stream } from 'node:stream';
 import { setImmediate as nextIteration } from 'node:timers/promises';
@@ -216,6 +217,24 @@ describe('the whole input', () => {
     expect((await errorOf(world.run(collect(connect().load('a resumed stream'))))).message).to.include(
       'has taken a part',
     );
+  });
+
+  it('is not taken from the rest of a file that has flowed before the call', async () => {
+    serve();
+    const file = createReadStream(new URL(import.meta.url), { highWaterMark: 1_024 }).on('data', ignore);
+    await once(file, 'data');
+    expect(await outcomeOf(connect().store(file))).to.equal('INPUT_INVALID');
+  });
+
+  it('is not taken from the rest of a stream that an interceptor pipes again', async () => {
+    serve();
+    const pipe: ClientInterceptor = (next) => (request) => {
+      const withHeader = new PassThrough();
+      withHeader.write('header');
+      return next({ ...request, input: (request.input as Readable).pipe(withHeader) });
+    };
+    failAfter = 9;
+    expect(await outcomeOf(connect((next) => retry(pipe(next))).store(letters()))).to.equal('INPUT_INVALID');
   });
 
   it('can be discarded by an interceptor', async () => {
