@@ -69,7 +69,7 @@ export const ACCIDENTS: Record<string, readonly [outcome: string, fail: Failure]
   'a queued call': ['invalid_argument INPUT_INVALID', (client) => client.service(Inner).queued(INVALID)],
   'a batched call': ['invalid_argument INPUT_INVALID', (client) => client.service(Inner).batched(INVALID)],
   'a server stream': ['invalid_argument INPUT_INVALID', (client) => readAll(client.service(Inner).stream(INVALID))],
-  'a schema that throws': ['unknown APPLICATION', (client) => readAll(client.service(Inner).brokenSchema(1))],
+  'a schema that throws': ['internal APPLICATION', (client) => readAll(client.service(Inner).brokenSchema(1))],
   'an upload of a missing file': [
     'unknown APPLICATION',
     (client) => client.service(Inner).upload(createReadStream(new URL(SECRET, import.meta.url))),
