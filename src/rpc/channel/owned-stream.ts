@@ -44,7 +44,7 @@ export function ownStream<Options extends CallOptions>(
   let owned: ClientRequest<Options>;
   try {
     const messages = ownsInput ? owner.takeInput(messagesOf(input)) : undefined;
-    const options = owner.begin(request.options);
+    const options = owner.begin(request.options, hasStreamResult(kind));
     const isUnchanged = messages === undefined || messages === messagesOf(input);
     owned = Object.assign({}, request, { input: isUnchanged ? input : withMessages(input, messages), options });
   } catch (error) {
@@ -118,16 +118,18 @@ class StreamOwner implements Holder {
   }
 
   /** Returns the options of the call. @throws RpcError if they are invalid, or an interceptor has piped the input too late */
-  begin<Options extends CallOptions>(given: Options): Options {
+  begin<Options extends CallOptions>(given: Options, hasReader: boolean): Options {
     const options = CALL_OPTIONS.read(given);
     const outerSignal = options.ownerSignal;
-    const ownerSignal = eitherSignal(outerSignal, this.controller.signal) as AbortSource;
+    // A signal is expensive. Only a reader or a held input aborts it, and interceptors need one for `origins`.
+    const needsSignal = hasReader || this.input !== undefined || (this.isInterceptor && outerSignal === undefined);
+    const ownerSignal = needsSignal ? eitherSignal(outerSignal, this.controller.signal) : outerSignal;
     if (this.use !== undefined) {
       const origin = (outerSignal && origins.get(outerSignal)) ?? this.use;
       // Only for a new wrapper, because a later pipe does not feed it.
       if (origin !== this.use && origin !== this.use.origin) origin.meter?.requireWholePipe();
       this.use.origin = origin;
-      origins.set(ownerSignal, this.use.origin);
+      if (needsSignal && ownerSignal !== undefined) origins.set(ownerSignal, origin);
       // An abort releases the input even if the caller never reads the replies.
       this.callerSignal = watchSignals(options);
       onAbort(this.callerSignal, this.end);
