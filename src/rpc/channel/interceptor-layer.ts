@@ -139,7 +139,7 @@ class InterceptedCall {
       this.hasNextSeenAbort ||= this.signal.aborted;
     };
     this.waitsInNext += 1;
-    wait.then(end, end);
+    Promise.resolve(wait).then(end, end);
     return wait;
   }
 }
