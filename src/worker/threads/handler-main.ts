@@ -119,8 +119,9 @@ async function run([, id, method, packed, trace, facts, remainingMs]: CallStart)
     const isStream = kind === 'serverStream' || kind === 'bidiStream';
     // Some streams begin to flow in a microtask.
     const output = isStream && !('then' in Object(result)) ? result : await result;
+    const startStream = (): unknown => started(stream(MessageSource.hold(output), channel.signal));
     if (batch !== undefined && Array.isArray(output)) channel.finishBatch(output);
-    else if (isStream) channel.finish('resolve', started(stream(MessageSource.hold(output), channel.signal)));
+    else if (isStream) channel.finish('resolve', withinTrace(trace, startStream));
     else channel.finish('resolve', new Transferred(output));
   } catch (error) {
     channel.finish('reject', error);

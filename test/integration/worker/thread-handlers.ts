@@ -43,6 +43,7 @@ export const Jobs = defineService('jobs', {
   ticks: serverStream<null, number>({ concurrency: 2 }),
   lengths: batched<string, number>({ sizeMax: 4 }),
   progress: serverStream<null, number>(),
+  traceIds: serverStream<null, string | undefined>(),
   sum: clientStream<Buffer, number>(),
   double: bidiStream<number, number>(),
 });
@@ -328,6 +329,9 @@ export const jobs = implement(Jobs, {
     await once(signal, 'abort');
   },
   lengths: (texts) => texts.map(({ length }) => length),
+  async *traceIds() {
+    for (let i = 0; i < 2; i++) yield trace.getActiveSpan()?.spanContext().traceId;
+  },
   *progress(_, { signal }) {
     try {
       yield 1;

@@ -217,5 +217,13 @@ function describeHandler(kind: 'threads' | 'processes'): void {
       expect(inner.traceId).to.equal(spans('jobs/run')[1]?.spanContext().traceId);
       expect(spans('helper/length')[0]?.parentSpanContext?.spanId).to.equal(inner.spanId);
     });
+
+    it('keeps the trace in a generator, from its start', async () => {
+      await pool.run('startTracing');
+      const ids: unknown[] = [];
+      for await (const id of pool.jobs.traceIds(null)) ids.push(id);
+      await until(() => spans('jobs/traceIds').length === 1);
+      expect(ids).to.deep.equal(Array(2).fill(spans('jobs/traceIds')[0]?.spanContext().traceId));
+    });
   });
 }
