@@ -203,7 +203,7 @@ step_versions() {
 # test_on_node MAJOR_VERSION
 test_on_node() {
   local tests=(test/integration/transport "${CONTRACT_TESTS[@]}" "${HTTP_AND_POOL_TESTS[@]}" test/process/package/two-copies.slow.ts)
-  tests+=(test/integration/ownership/{async-context.full,stream-ends.test}.ts)
+  tests+=(test/integration/ownership/{async-context.full,real-sources.test,stream-ends.test,whole-inputs.test}.ts)
   # These depend on how V8 stores objects and hashes numbers.
   tests+=(test/unit/rpc/messages/{integer-keys,numeric-ids}.test.ts)
   # Packing and installing takes minutes, so only the oldest and the newest version do it, unless `slow` runs on that major

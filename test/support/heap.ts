@@ -18,13 +18,17 @@ export function checkRetainedBytes(build: () => unknown, bytesMax: number): void
 
 /** The mean size of `count` results of `build`. The total may be off by a few hundred kB. */
 export function retainedBytes(build: () => unknown, count = 1): number {
+  collectGarbage();
+  const before = usedBytes();
+  const results = Array.from({ length: count }, build);
+  collectGarbage();
+  return (usedBytes() - before) / results.length;
+}
+
+export function collectGarbage(): void {
   setFlagsFromString('--expose-gc');
   collect ??= runInNewContext('gc') as () => void;
   collect();
-  const before = usedBytes();
-  const results = Array.from({ length: count }, build);
-  collect();
-  return (usedBytes() - before) / results.length;
 }
 
 function usedBytes(): number {

@@ -37,14 +37,16 @@ export function openInputs(input: unknown): Inputs {
     },
     close,
     onFailure() {
-      if (!isEmpty && isOneShot(source)) spent.add(source);
+      const isUntouched = isEmpty === undefined && 'next' in source && !('return' in source);
+      if (!isEmpty && !isUntouched && isOneShot(source)) spent.add(source);
     },
   };
 }
 
 /** Any other source may start again. */
 function isOneShot(source: Source): boolean {
-  return 'pipe' in source || 'getReader' in source || ('next' in source && Symbol.toStringTag in source);
+  const isStream = ('pipe' in source && 'destroy' in source) || 'getReader' in source;
+  return isStream || ('next' in source && Symbol.toStringTag in source);
 }
 
 const spent = new WeakSet<object>();

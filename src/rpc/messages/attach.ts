@@ -1,9 +1,10 @@
+import type { EventEmitter } from 'node:events';
 import { PassThrough, pipeline, type Readable } from 'node:stream';
 import { types } from 'node:util';
 import { isPipelineSource, type Messages } from '../stream-input.js';
 import { InputUse } from './input-use.js';
 import { override } from './override.js';
-import { hasMethod, isCollectionIterator, isNodeStream } from './source-kinds.js';
+import { hasMethod, isCollectionIterator, isNodeStream, isWebStream } from './source-kinds.js';
 
 /**
  * Returns an iterable that yields all that `source` produces from now on. Most sources wait for their reader, or can be made to
@@ -14,6 +15,7 @@ export function attach(source: unknown): Messages {
     if (hasMethod(source, 'arrayBuffer')) return (source as Blob).stream();
     return typeof source === 'function' ? piped(source) : adapterOf(source, piped);
   }
+  if (isWebStream(source)) outliveResponse(source);
   if (isCollectionIterator(source)) return adapterOf(source, overridable);
   return isIterableEmitter(source) ? subscribe(source) : (source as Messages);
 }
@@ -26,10 +28,7 @@ export function openPartOf(messages: Messages): Messages {
 /** Offers the subscription of a call that has ended to the next call with the same emitter, if nothing has read it. */
 export function detach(messages: Messages): void {
   const subscription = subscriptions.get(messages);
-  if (subscription?.unread === undefined) return;
-  // Without a listener, the iterator has received no events, and may hold an outdated copy of the emitter's state.
-  if ((subscription.emitter as Partial<Readable>).eventNames?.().length === 0) return;
-  adapters.set(subscription.emitter, messages);
+  if (subscription?.unread !== undefined && subscription.isListening) adapters.set(subscription.emitter, messages);
 }
 
 /** A source that can be read only once gets one adapter, which a retry finds again. */
@@ -44,6 +43,20 @@ function piped(source: object): Readable {
   const adapter = new PassThrough({ objectMode: true, highWaterMark: 1 });
   InputUse.of(adapter).hasOneReader = true;
   return pipeline(source as Readable, adapter, () => undefined);
+}
+
+/**
+ * The `fetch` of Node.js cancels an unlocked body when its `Response` is garbage collected, and the body then seems empty.
+ * Locking it would keep interceptors and the program from reading it.
+ */
+function outliveResponse(stream: ReadableStream<unknown>): void {
+  if (Object.hasOwn(stream, 'cancel')) return;
+  override(
+    stream,
+    'cancel',
+    (cancel) => (reason) =>
+      reason === 'Response object has been garbage collected' ? Promise.resolve() : cancel(reason),
+  );
 }
 
 /** Overriding `next` on the iterator of an array, `Map` or `Set` would turn off V8's fast iteration for the whole process. */
@@ -64,12 +77,16 @@ function subscribe(emitter: AsyncIterable<unknown>): Messages {
   const detached = adapters.get(emitter);
   adapters.delete(emitter);
   if (detached !== undefined && openPartOf(detached) !== detached) return detached;
+  const listenersBefore = countListeners(emitter);
   const iterator = emitter[Symbol.asyncIterator]() as AsyncIterableIterator<unknown>;
   iterator[Symbol.asyncIterator] ??= () => iterator;
-  const subscription: Subscription = { emitter, unread: iterator };
+  const isListening = listenersBefore === undefined || countListeners(emitter) !== listenersBefore;
+  const subscription: Subscription = { emitter, isListening, unread: iterator };
   override(iterator, 'return', (close) => async (value) => {
     const wasUnread = subscription.unread !== undefined;
     subscription.unread = undefined;
+    // The iterator of a queue has nothing to release, and would close the queue for the program too.
+    if (wasUnread && !isListening) return { done: true, value };
     const result = await close(value);
     // The iterator of `readline` pauses its interface when its buffer is full, which also stops the other listeners.
     if (wasUnread && Reflect.get(emitter, 'paused') === true) (emitter as Partial<Readable>).resume?.();
@@ -83,6 +100,13 @@ function subscribe(emitter: AsyncIterable<unknown>): Messages {
   const view = viewOf(emitter, (key) => (key === Symbol.asyncIterator ? { [key]: iterate } : emitter)) as Messages;
   subscriptions.set(view, subscription);
   return view;
+}
+
+/** `undefined` unless the emitter is one of Node.js. */
+function countListeners(emitter: object): number | undefined {
+  if (!hasMethod(emitter, 'eventNames') || !hasMethod(emitter, 'listenerCount')) return undefined;
+  const events = emitter as EventEmitter;
+  return events.eventNames().reduce((count, name) => count + events.listenerCount(name), 0);
 }
 
 /** Returns an object of the class of `original`, which takes each member from the object that `ownerOf` names. */
@@ -99,6 +123,8 @@ export function viewOf(original: object, ownerOf: (key: PropertyKey) => object):
 
 interface Subscription {
   readonly emitter: object;
+  /** False if the iterator has added no listener, so that it collects no events. */
+  readonly isListening: boolean;
   unread: AsyncIterableIterator<unknown> | undefined;
 }
 

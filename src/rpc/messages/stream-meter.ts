@@ -20,8 +20,7 @@ export class StreamMeter {
   constructor(stream: Readable) {
     this.stream = stream;
     // A program may join a live stream late on purpose, but not a file.
-    const isWatchedFile = 'path' in stream && 'bytesRead' in stream && stream.listenerCount('data') > 0;
-    this.hasFlowed = isWatchedFile && stream.readableFlowing === true && stream.readableDidRead;
+    this.hasFlowed = 'path' in stream && 'bytesRead' in stream && stream.readableDidRead && this.hasHadConsumer;
     override(stream, 'emit', (emit) => (event: string | symbol, ...args: unknown[]) => {
       if (event === 'data') {
         this.emitted += this.sizeOf(args[0]);
@@ -35,7 +34,7 @@ export class StreamMeter {
       return unshift(chunk, encoding);
     });
     override(stream, 'pipe', (pipe) => (destination, options) => {
-      this.isPipeLate = this.isInCall && this.hasFlowed && (this.isPiped || !this.isHandedOver);
+      this.isPipeLate = this.isInCall && this.hasFlowed && (this.isPiped || this.flowsToListener);
       this.isPiped = true;
       return pipe(destination, options);
     });
@@ -58,6 +57,17 @@ export class StreamMeter {
   /** @throws RpcError `INPUT_INVALID` if the latest pipe has missed data */
   requireWholePipe(): void {
     if (this.isPipeLate) throw missedError();
+  }
+
+  private get flowsToListener(): boolean {
+    return this.stream.readableFlowing === true && this.stream.listenerCount('data') > 0;
+  }
+
+  /** Whether a listener or a pipe takes the whole stream, or has done so. A reader of a header takes only a part. */
+  private get hasHadConsumer(): boolean {
+    const { readableEnded, readableFlowing, _readableState } = this.stream;
+    const isPiped = (_readableState?.pipes?.length ?? 0) > 0;
+    return this.flowsToListener || isPiped || (readableEnded && readableFlowing !== null);
   }
 
   /** A listener that has paused the stream and left has taken its part on purpose. */
@@ -104,5 +114,10 @@ function missedError(): RpcError {
 /** Where libraries keep what Node.js shows in public properties. */
 interface StreamState {
   readonly objectMode?: boolean;
-  readonly _readableState?: { readonly objectMode?: boolean; readonly endEmitted?: boolean; readonly pipeTo?: unknown };
+  readonly _readableState?: {
+    readonly objectMode?: boolean;
+    readonly endEmitted?: boolean;
+    readonly pipeTo?: unknown;
+    readonly pipes?: readonly unknown[];
+  };
 }

@@ -1,7 +1,9 @@
+import { createHash } from 'node:crypto';
 import { EventEmitter, on, once } from 'node:events';
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { PassThrough, Readable, Stream } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { expect } from 'chai';
 import { LIMITS } from '../../../src/base/index.js';
@@ -183,6 +185,14 @@ describe('the whole input', () => {
           resolve(input);
         }),
       ),
+    'takes its first chunk, and pipes the rest after it': (input) =>
+      new Promise((resolve) =>
+        input.once('data', (chunk) => {
+          const whole = new PassThrough();
+          whole.write(chunk);
+          resolve(input.pause().pipe(whole));
+        }),
+      ),
   };
   for (const [action, read] of Object.entries(READERS)) {
     it(`arrives through an interceptor that ${action}`, async () => {
@@ -221,9 +231,19 @@ describe('the whole input', () => {
 
   it('is not taken from the rest of a file that has flowed before the call', async () => {
     serve();
-    const file = createReadStream(new URL(import.meta.url), { highWaterMark: 1_024 }).on('data', ignore);
-    await once(file, 'data');
-    expect(await outcomeOf(connect().store(file))).to.equal('INPUT_INVALID');
+    const consumers: ((file: Readable) => Promise<unknown>)[] = [
+      (file) => once(file.on('data', ignore), 'data'),
+      (file) => {
+        file.pipe(new PassThrough({ highWaterMark: 1 }));
+        return once(file, 'pause');
+      },
+      (file) => pipeline(file, createHash('sha256')),
+    ];
+    for (const consume of consumers) {
+      const file = createReadStream(new URL(import.meta.url), { highWaterMark: 1_024 });
+      await consume(file);
+      expect(await outcomeOf(connect().store(file))).to.equal('INPUT_INVALID');
+    }
   });
 
   it('is not taken from the rest of a stream that an interceptor pipes again', async () => {
@@ -278,6 +298,22 @@ describe('the whole input', () => {
     await nextIteration();
     await Promise.all([once(input, 'close'), world.pass(LIMITS.unreadInputGraceMs)]);
     expect(textOf(seen)).to.equal('abc');
+  });
+
+  it('of a queue that is an emitter stays open if the call has not read it', async () => {
+    let isClosed = false;
+    const iterator = {
+      next: () => new Promise(ignore),
+      async return() {
+        isClosed = true;
+        return { done: true };
+      },
+    };
+    const queue = Object.assign(new EventEmitter(), { [Symbol.asyncIterator]: () => ({ ...iterator }) });
+    await errorOf(world.run(connect().store(queue as never, BRIEFLY)));
+    await nextIteration();
+    await world.pass(2 * LIMITS.unreadInputGraceMs);
+    expect(isClosed).to.equal(false);
   });
 
   it('of an emitter reaches each of two calls', async () => {
@@ -367,6 +403,12 @@ describe('the whole input', () => {
       for (const input of [wrapped('abc'), new Blob(['abc']).stream(), letters()]) {
         expect(await failureOf(files.store(input))).to.include({ reason: 'CONNECTION_LOST' });
         expect(await failureOf(files.store(input))).to.include({ reason: 'INPUT_INVALID' });
+      }
+      const unread = [...'abc'].values();
+      await failureOf(files.store(unread, { signal: AbortSignal.abort() }));
+      const restartable = Object.assign([...'abc'], { pipe: ignore });
+      for (const input of [unread, restartable, restartable]) {
+        expect(await failureOf(files.store(input))).to.include({ reason: 'CONNECTION_LOST' });
       }
     });
   });

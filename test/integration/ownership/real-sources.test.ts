@@ -1,0 +1,81 @@
+/** Sources that wait for real I/O or a garbage collection, which virtual time would outrun. */
+import { once } from 'node:events';
+import { createReadStream, readFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { buffer } from 'node:stream/consumers';
+import { setImmediate as nextIteration } from 'node:timers/promises';
+import { expect } from 'chai';
+import { Cluster, clientStream, defineService, implement, serverStream, silentLogger } from '../../../src/index.js';
+import type { ServerInterceptor } from '../../../src/rpc/index.js';
+import { collectGarbage } from '../../support/heap.js';
+import { until } from '../cluster/support.js';
+
+const Files = defineService('files', {
+  store: clientStream<Uint8Array, string>(),
+  load: serverStream<null, Uint8Array>(),
+});
+
+const textOf = async (chunks: AsyncIterable<Uint8Array>) => String(await buffer(chunks));
+
+describe('a source with real I/O', () => {
+  const server = createServer((_request, response) => response.setHeader('connection', 'close').end('abc'));
+  let isCollected = false;
+  const responses = new FinalizationRegistry(() => {
+    isCollected = true;
+  });
+  let cluster: Cluster;
+
+  async function fetchBody() {
+    const response = await fetch(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+    responses.register(response, undefined);
+    return response.body!;
+  }
+
+  async function afterCollection<Value>(value: Value): Promise<Value> {
+    await until(() => {
+      collectGarbage();
+      return isCollected;
+    });
+    // The finalizer of `fetch` may run after this file's.
+    for (let i = 0; i < 10; i++) await nextIteration();
+    return value;
+  }
+
+  before(async () => {
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const delayDownloads: ServerInterceptor = (next, { name }) =>
+      name === 'files.load' ? (input, context) => afterCollection(next(input, context)) : next;
+    cluster = await Cluster.local({ workers: 0, services: [], logger: silentLogger });
+    await cluster.addWorker({
+      services: [implement(Files, { store: textOf, load: fetchBody as never })],
+      interceptors: [delayDownloads],
+    });
+  });
+  beforeEach(() => {
+    isCollected = false;
+  });
+  after(async () => {
+    server.close();
+    await cluster.close();
+  });
+
+  it('uploads the body of a fetch whose response is garbage collected while the call waits', async () => {
+    const client = await cluster.client({ interceptors: [(next) => (request) => afterCollection(request).then(next)] });
+    expect(await client.service(Files).store(await fetchBody())).to.equal('abc');
+  });
+
+  it('downloads such a body from a handler', async () => {
+    const client = await cluster.client();
+    expect(await textOf(client.service(Files).load(null))).to.equal('abc');
+  });
+
+  it('uploads the rest of a file whose header the program has read', async () => {
+    const client = await cluster.client();
+    const path = new URL(import.meta.url);
+    const file = createReadStream(path, { highWaterMark: 1_024 });
+    await once(file, 'readable');
+    const header = String(file.read(6));
+    expect(header + (await client.service(Files).store(file))).to.equal(readFileSync(path, 'utf8'));
+  });
+});
