@@ -6,7 +6,9 @@ import {
   isPromise,
   offAbort,
   onAbort,
+  operationError,
   type Timer,
+  waitAtMost,
 } from '../../base/index.js';
 import type { CallOptions } from '../caller.js';
 import {
@@ -22,6 +24,7 @@ import { override } from '../messages/override.js';
 import { iteratorOf } from '../messages/source.js';
 import { hasMethod, isNodeStream, isOpenBeforeRead } from '../messages/source-kinds.js';
 import { messagesOf } from '../stream-input.js';
+import { NextObserver, withId } from './next-observer.js';
 import { ownStream } from './owned-stream.js';
 import type { CallerLifetime } from './retry-wait.js';
 
@@ -36,63 +39,93 @@ export function interceptorLayer<Options extends CallOptions>(
 ): ClientInvoke<Options> {
   /** An abandoned interceptor may yet read its input, so a retry with that input waits until it has finished. */
   const abandoned = new WeakMap<object, Promise<unknown>>();
+  const observer = new NextObserver();
   const intercepted = chainClient([interceptor], (request) => {
     const result = next(request);
-    ((request as Link)[CALL] ?? (request.options as Link | undefined)?.[CALL])?.observeNext(result);
+    observer.observe(request, result);
     return result;
   });
-  // Each interceptor gets its input as a call does, because an outer one may retry with an input that this one has wrapped.
-  const invoke: ClientInvoke<Options> = (request) =>
-    hasStreamInput(request.method.definition.kind)
-      ? ownStream(caller, request, intercepted, true)
-      : intercepted(request);
+  const invoke = withOwnedInput(caller, intercepted);
+  const start: ClientInvoke<Options> = (request) => {
+    const input = sharedInputOf(request);
+    const earlier = input && abandoned.get(input);
+    if (earlier === undefined) return invoke(request);
+    return waitForEarlier(caller.clock, earlier, request.options?.timeoutMs).then(() => invoke(request));
+  };
   return (given) => {
-    const { kind } = given.method.definition;
-    const messages = hasStreamInput(kind) ? messagesOf(given.input) : undefined;
-    const input = isOpenBeforeRead(messages) || hasMethod(messages, 'next') ? messages : undefined;
+    const hasReplies = hasStreamResult(given.method.definition.kind);
     const signal = eitherSignal(given.options?.signal ?? undefined, given.options?.context?.signal);
-    const call =
-      signal && new InterceptedCall(caller.clock, signal, (finished) => input && abandoned.set(input, finished));
-    const request = call === undefined ? given : linked(given, call);
-    const started = (input && abandoned.get(input))?.then(() => invoke(request)) ?? invoke(request);
-    if (!hasStreamResult(kind)) return call !== undefined && isPromise(started) ? call.wait(started) : started;
-    const replies = streamOf(started) as AsyncIterable<unknown>;
-    // An outer interceptor may use the methods of a Node.js stream.
-    return call === undefined || isNodeStream(replies) ? replies : call.read(replies);
+    if (signal === undefined) return hasReplies ? streamOf(start(given)) : start(given);
+    const request = withId(given);
+    const call = new InterceptedCall(caller.clock, signal, observer.watch(request, signal), (finished) => {
+      const input = sharedInputOf(request);
+      if (input !== undefined) abandoned.set(input, finished);
+    });
+    const started = start(request);
+    if (hasReplies) return call.replies(streamOf(started) as AsyncIterable<unknown>);
+    return isPromise(started) ? call.wait(started) : started;
   };
 }
 
-/** An interceptor may build a new request or new options, so both carry the link. */
-function linked<Options extends CallOptions>(
-  request: ClientRequest<Options>,
-  call: InterceptedCall,
-): ClientRequest<Options> {
-  const link: Link = { [CALL]: call };
-  return Object.assign({}, request, link, { options: Object.assign({}, request.options, link) });
+/** Each interceptor gets its input as a call does, because an outer one may retry with an input that this one has wrapped. */
+function withOwnedInput<Options extends CallOptions>(
+  caller: CallerLifetime,
+  invoke: ClientInvoke<Options>,
+): ClientInvoke<Options> {
+  return (request) => {
+    if (!hasStreamInput(request.method.definition.kind)) return invoke(request);
+    // As in `withId`, the request is replaced only if necessary.
+    const hasOwner = request.options?.ownerSignal !== undefined;
+    return ownStream(
+      caller,
+      request,
+      (owned) => invoke(hasOwner && owned.input === request.input ? request : owned),
+      true,
+    );
+  };
+}
+
+/** The messages of a request, if two readers would each get a part of them. */
+function sharedInputOf({ method, input }: ClientRequest): object | undefined {
+  const messages = hasStreamInput(method.definition.kind) ? messagesOf(input) : undefined;
+  return isOpenBeforeRead(messages) || hasMethod(messages, 'next') ? messages : undefined;
+}
+
+/** @throws RpcError `DEADLINE` */
+async function waitForEarlier(clock: Clock, finished: Promise<unknown>, timeoutMs: number | undefined): Promise<void> {
+  if (await waitAtMost(clock, timeoutMs || Number.POSITIVE_INFINITY, finished)) return;
+  const message = 'an interceptor still has this input from an aborted call: open the input again for each call';
+  throw operationError('DEADLINE', message, { maybeExecuted: false });
 }
 
 class InterceptedCall {
   private readonly clock: Clock;
   private readonly signal: AbortSource;
+  private readonly getsAbortFromNext: () => boolean;
   private readonly onAbandoned: (finished: Promise<void>) => void;
-  private waitsInNext = 0;
-  private hasNextSeenAbort = false;
   private isAbandoned = false;
 
-  constructor(clock: Clock, signal: AbortSource, onAbandoned: InterceptedCall['onAbandoned']) {
+  constructor(
+    clock: Clock,
+    signal: AbortSource,
+    getsAbortFromNext: () => boolean,
+    onAbandoned: InterceptedCall['onAbandoned'],
+  ) {
     this.clock = clock;
     this.signal = signal;
+    this.getsAbortFromNext = getsAbortFromNext;
     this.onAbandoned = onAbandoned;
   }
 
-  observeNext(result: ReturnType<ClientInvoke>): void {
-    if (isPromise(result)) void this.waitInNext(result);
-    else override(result as AsyncGenerator<unknown>, 'next', (next) => () => this.waitInNext(next()));
+  /** Like {@link wait}, for each reply of a stream. */
+  replies(replies: AsyncIterable<unknown>): AsyncIterable<unknown> {
+    if (!isNodeStream(replies)) return this.read(iteratorOf(replies));
+    // An outer interceptor may use the methods of a Node.js stream.
+    override(replies as AsyncIterable<unknown>, Symbol.asyncIterator, (iterate) => () => this.read(iterate()));
+    return replies;
   }
 
-  /** Like {@link wait}, for each reply of a stream. */
-  read(replies: AsyncIterable<unknown>): AsyncIterable<unknown> {
-    const iterator = iteratorOf(replies);
+  private read(iterator: AsyncIterator<unknown>): AsyncIterableIterator<unknown> {
     const close = async (): Promise<IteratorResult<unknown>> => {
       const closed = (async () => await iterator.return?.())();
       // A generator closes only after its pending read.
@@ -112,7 +145,7 @@ class InterceptedCall {
     return new Promise((resolve, reject) => {
       let timer: Timer | undefined;
       const abandon = (): void => {
-        if (this.waitsInNext > 0 || this.hasNextSeenAbort) return;
+        if (this.getsAbortFromNext()) return;
         offAbort(signal, onAborted);
         this.isAbandoned = true;
         close?.();
@@ -132,18 +165,4 @@ class InterceptedCall {
       else onAbort(signal, onAborted);
     });
   }
-
-  private waitInNext<Value>(wait: Promise<Value>): Promise<Value> {
-    const end = (): void => {
-      this.waitsInNext -= 1;
-      this.hasNextSeenAbort ||= this.signal.aborted;
-    };
-    this.waitsInNext += 1;
-    Promise.resolve(wait).then(end, end);
-    return wait;
-  }
 }
-
-/** Interceptors pass a symbol on with the options, but do not see it among their keys. */
-const CALL = Symbol('intercepted call');
-type Link = { [CALL]?: InterceptedCall };

@@ -1,7 +1,9 @@
 import { getEventListeners } from 'node:events';
+import { Readable } from 'node:stream';
 import { expect } from 'chai';
 import { bidiStream, clientStream, defineService, implement, serverStream, unary } from '../../../src/index.js';
-import { type CallOptions, type ClientInterceptor, serviceClient } from '../../../src/rpc/index.js';
+import { type CallOptions, type ClientInterceptor, type ClientRequest, serviceClient } from '../../../src/rpc/index.js';
+import { streamOf } from '../../../src/rpc/interceptor.js';
 import { errorOf } from '../cluster/support.js';
 import { collect, Gate, MemoryWorld } from './world.js';
 
@@ -68,6 +70,17 @@ describe('an abort during a client interceptor', () => {
       expect(starts).to.equal(0);
     });
 
+    it(`leaves the request and the options that interceptors pass to each other for ${kind}`, async () => {
+      const seen: ClientRequest[] = [];
+      const record: ClientInterceptor = (next) => (request) => {
+        seen.push(request);
+        return next(request);
+      };
+      await world.run(call(connect(record, record), { signal: new AbortController().signal }));
+      expect(seen[1]).to.equal(seen[0]);
+      expect(Object.getOwnPropertySymbols(seen[0]!.options)).to.deep.equal([]);
+    });
+
     it(`is no longer awaited when ${kind} has ended`, async () => {
       const { signal } = new AbortController();
       token.open();
@@ -110,6 +123,37 @@ describe('an abort during a client interceptor', () => {
     );
     world.clock.setTimer(1_000, () => token.open());
     expect(await aborted((options) => shop.pay('never', options))).to.equal(7);
+  });
+
+  it('also leaves it to one that builds its request from scratch', async () => {
+    const shop = connect(
+      (next) =>
+        ({ method, input, options: { signal } }) =>
+          Promise.resolve(next({ method, input, options: { signal } })).catch(() => token.promise.then(() => 7)),
+    );
+    world.clock.setTimer(1_000, () => token.open());
+    expect(await aborted((options) => shop.pay('never', options))).to.equal(7);
+  });
+
+  it('ends a call that waits, although another call with its signal is in flight', async () => {
+    const shop = connect((next) => (request) => (request.input === 'never' ? next : withToken(next))(request));
+    const calls = (options: CallOptions) => Promise.all(['never', ''].map((pace) => errorOf(shop.pay(pace, options))));
+    expect((await aborted(calls)).map(({ code }) => code)).to.deep.equal(['CANCELLED', 'CANCELLED']);
+  });
+
+  it('ends a stream that the interceptor returns as a Node.js stream', async () => {
+    const shop = connect(
+      (next) => (request) => Readable.from(streamOf(withToken(next)(request)) as AsyncIterable<number>),
+    );
+    expect((await errorOf(aborted((options) => collect(shop.list('', options))))).code).to.equal('CANCELLED');
+  });
+
+  it('lets a retry with the same input wait for the interceptor only until its timeout', async () => {
+    const [shop, input] = [connect(withToken), numbers()];
+    await errorOf(aborted((options) => shop.add(input, options)));
+    const error = await errorOf(world.run(shop.add(input, { timeoutMs: 500 })));
+    expect(error).to.include({ reason: 'DEADLINE', maybeExecuted: false });
+    expect(error.message).to.include('open the input again');
   });
 
   it('reaches an outer interceptor as the error of next, even if that one builds new options', async () => {
