@@ -124,6 +124,8 @@ export interface MethodRef {
   readonly definition: AnyMethod;
   /** Whether the caller knows of no request before its messages. One that calls by name may send it as the first. @internal */
   readonly lacksRequest?: boolean | undefined;
+  /** With `lacksRequest`: whether the input is a byte stream. @internal */
+  readonly sendsChunks?: boolean | undefined;
 }
 
 /** Returns what a {@link Caller} needs to call one method of a service. */

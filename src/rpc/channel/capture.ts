@@ -4,9 +4,15 @@
  */
 import { isDate, isPromise, LIMITS, operationErrorFrom, shallowCopy } from '../../base/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
-import { type ClientInterceptor, type ClientInvoke, hasStreamInput, hasStreamResult } from '../interceptor.js';
+import {
+  type ClientInterceptor,
+  type ClientInvoke,
+  type ClientRequest,
+  hasStreamInput,
+  hasStreamResult,
+} from '../interceptor.js';
 import { captureMessage } from '../messages/encoding.js';
-import { isCollection } from '../messages/source-kinds.js';
+import { isCollection, isNodeStream } from '../messages/source-kinds.js';
 import type { MethodKind } from '../service.js';
 import { hasRequest } from '../stream-input.js';
 import { isTypedArray } from '../wire/marks.js';
@@ -24,7 +30,9 @@ export function capturingChain<Options extends CallOptions>(
   interceptors: readonly ClientInterceptor<Options>[],
   start: ClientInvoke<Options>,
 ): ClientInvoke<Options> {
-  const send = withPreparedInput(captureInput, start);
+  const send = withPreparedInput<Options>(captureInput, (request) =>
+    start(request.method.lacksRequest === true ? withInputForm(request) : request),
+  );
   const innermost: ClientInvoke<Options> = (request) => ownStream(caller, request, send);
   if (interceptors.length === 0) return innermost;
   const chain = interceptors.reduceRight((next, each) => interceptorLayer(caller, each, next), innermost);
@@ -33,6 +41,14 @@ export function capturingChain<Options extends CallOptions>(
     withOperationErrors(chain),
   );
   return (request) => ownStream(caller, request, intercept, true);
+}
+
+/** Notes in the method what the input shows about a missing request. An interceptor may have added one. */
+function withInputForm<Options extends CallOptions>(request: ClientRequest<Options>): ClientRequest<Options> {
+  const { method, input } = request;
+  if (hasRequest(input)) return { ...request, method: { ...method, lacksRequest: false } };
+  const sendsChunks = isNodeStream(input) && input.readableObjectMode === false;
+  return sendsChunks ? { ...request, method: { ...method, sendsChunks } } : request;
 }
 
 /** An error that an interceptor throws describes the intercepted call. `ownStream` marks those of a stream of replies. */
@@ -59,8 +75,7 @@ function withPreparedInput<Options extends CallOptions>(
     const { kind } = method.definition;
     let request: Parameters<typeof next>[0];
     try {
-      const ref = method.lacksRequest === true && hasRequest(input) ? { ...method, lacksRequest: false } : method;
-      request = { method: ref, options: CALL_OPTIONS.read(options), input: prepare(method, input) };
+      request = { method, options: CALL_OPTIONS.read(options), input: prepare(method, input) };
     } catch (error) {
       return hasStreamResult(kind) ? failedStream(error) : Promise.reject(operationErrorFrom(error));
     }

@@ -254,7 +254,8 @@ export class ClientLanes {
     deadlineMs: number,
     nowMs: number,
   ): void {
-    const flags = method.lacksRequest === true ? FLAG.NO_REQUEST : 0;
+    const flags =
+      (method.lacksRequest === true ? FLAG.NO_REQUEST : 0) | (method.sendsChunks === true ? FLAG.CHUNKS : 0);
     endFrame(out, this.begin(out, FRAME.OPEN, flags, id, method, options, deadlineMs, nowMs));
   }
 

@@ -5,22 +5,24 @@ import type { MethodRef } from '../caller.js';
  * Checks the stream of a caller that knows of no request, for a method that has one. Such a caller may still send the request
  * as its first message. But if that message is data, a schema that demands nothing would take it, and the handler would miss it.
  *
- * @returns a function for each message, which throws `INPUT_INVALID` if the first is binary, or the first two have the same keys
+ * @param sendsChunks whether the messages are the chunks of a byte stream, which may be text
+ * @returns a function for each message, which throws `INPUT_INVALID` if the first is a chunk, or the first two have one shape
  */
-export function missingRequestCheck(method: MethodRef): (message: unknown) => void {
+export function missingRequestCheck(method: MethodRef, sendsChunks: boolean): (message: unknown) => void {
   const shapes: (string | undefined)[] = [];
   return (message) => {
     if (shapes.length === 2) return;
     shapes.push(shapeOf(message));
-    const isData =
-      shapes.length === 1 ? ArrayBuffer.isView(message) : shapes[0] !== undefined && shapes[0] === shapes[1];
+    const isChunk = sendsChunks || ArrayBuffer.isView(message);
+    const isData = shapes.length === 1 ? isChunk : shapes[0] !== undefined && shapes[0] === shapes[1];
     if (isData && demandsNothing(method)) throw missingRequest(method);
   };
 }
 
-/** `undefined` for a string or another value that may well be a request of the same type as the data. */
+/** An object's keys and the types of its values. `undefined` for a value that may well be a request of the data's type. */
 function shapeOf(message: unknown): string | undefined {
-  return typeOf(message) === 'Object' ? JSON.stringify(Object.keys(message as object)) : undefined;
+  if (typeOf(message) !== 'Object') return undefined;
+  return JSON.stringify(Object.entries(message as object).map(([key, value]) => [key, typeOf(value)]));
 }
 
 /** True for `unchecked`, and for an object whose fields are all optional, which even a `Buffer` matches. */

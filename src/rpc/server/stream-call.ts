@@ -257,7 +257,8 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       if (this.calls.supports(ACCEPT_FEATURE)) this.sendAccepted(call);
     };
     const hasRequest = served.definition.streamRequest !== undefined;
-    if (hasRequest && (flags & FLAG.NO_REQUEST) !== 0) this.checkForRequest = missingRequestCheck(served);
+    if (hasRequest && (flags & FLAG.NO_REQUEST) !== 0)
+      this.checkForRequest = missingRequestCheck(served, (flags & FLAG.CHUNKS) !== 0);
     if (hasRequest)
       window.require(1); // The handler needs one message in order to start.
     else this.start(call, kind, queue);

@@ -78,6 +78,8 @@ export const FLAG = {
   NESTED: 0x20,
   /** OPEN: the caller knows of no request before its messages. It changes no layout, so it needs no feature. */
   NO_REQUEST: 0x40,
+  /** OPEN, with `NO_REQUEST`: the messages are the chunks of a byte stream. */
+  CHUNKS: 0x80,
 } as const;
 
 /** Maximum number of lanes that a server accepts on one connection, including the control lane. */

@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream';
 import { expect } from 'chai';
 import * as v from 'valibot';
 import { createGateway } from '../../../src/http/index.js';
@@ -44,6 +45,11 @@ describe('a caller that knows of no request', () => {
     }
   });
 
+  it('is rejected if the chunks of its stream are text', async () => {
+    const text = Readable.from([CHUNK], { objectMode: false }).setEncoding('utf8');
+    expect((await errorOf(client.service(Earlier).any(text))).message).to.include('needs a request');
+  });
+
   it('fails if its first row would be taken for the request', async () => {
     const error = await errorOf(client.service(Earlier).any([{ id: 1 }, { id: 2 }]));
     expect(error).to.include({ reason: 'INPUT_INVALID', maybeExecuted: true });
@@ -53,6 +59,13 @@ describe('a caller that knows of no request', () => {
     const { any, keyed } = client.service(Earlier);
     expect(await any([{ album: 'a' }, CHUNK, CHUNK])).to.equal(2);
     expect(await any([{ table: 'a' }, { id: 1 }, { id: 2 }])).to.equal(2);
+    expect(
+      await any([
+        { type: 'name', data: 'a' },
+        { type: 'chunk', data: CHUNK },
+      ]),
+    ).to.equal(1);
+    expect(await any(Readable.from(['notes.txt', 'a', 'b']))).to.equal(2);
     expect(await any(['notes.txt', 'a', 'b'])).to.equal(2);
     expect(await keyed([CHUNK, CHUNK, CHUNK])).to.equal(2);
     expect(await client.clientStream({ name: 'files.any', definition: upload }, [1, 2, 3])).to.equal(2);
