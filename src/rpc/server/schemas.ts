@@ -1,9 +1,9 @@
 /** Runs the schemas of a method. They are application code, so whatever they throw must pass `handlerError`. */
-import { isOperationError, isPromise, RpcError, schemaMismatch, setOrigin } from '../../base/index.js';
+import { isOperationError, isPromise, isPublicReason, RpcError, schemaMismatch, setOrigin } from '../../base/index.js';
 import { describeIssue, plainIssue } from '../schema-issues.js';
 import type { AnyMethod } from '../service.js';
 import type { FailedCall, FailureLog } from './failure-log.js';
-import { handlerError } from './handler-error.js';
+import { asRejection, handlerError } from './handler-error.js';
 
 /**
  * Returns the input for the handler, or a promise of it.
@@ -30,24 +30,34 @@ export function streamSchemaError(thrown: unknown, call: Call, log: FailureLog):
   return thrown instanceof RpcError && !isOperationError(thrown) ? thrown : handlerError(thrown, call, log);
 }
 
+/** Throws what a unary call's schema has thrown. No handler has run, so the schema can ask for a retry, as that of a stream can. */
+export function throwUnarySchemaError(thrown: unknown): never {
+  const isOwn = thrown instanceof RpcError && !isOperationError(thrown) && !isPublicReason(thrown.reason);
+  throw isOwn && thrown.retryable ? asRejection(thrown.copy({})) : thrown;
+}
+
 /**
  * zod first tries a schema synchronously, and drops the promise of an asynchronous refinement, whose rejection then ends the
  * process. So a zod schema that has turned out to be asynchronous is run through zod's own interface.
  */
 function validate(schema: NonNullable<Schema>, message: unknown): SchemaResult | Promise<SchemaResult> {
-  const standard = schema['~standard'];
-  if (standard.vendor !== 'zod' || !('safeParseAsync' in schema)) return standard.validate(message);
   if (asynchronous.has(schema)) {
-    const parsed = (schema as ZodSchema).safeParseAsync(message);
+    const parsed = (schema as unknown as ZodSchema).safeParseAsync(message);
     return parsed.then(({ data, error }) => (error === undefined ? { value: data } : { issues: error.issues }));
   }
-  const result = standard.validate(message);
-  if (!isPromise(result)) return result;
+  const result = schema['~standard'].validate(message);
+  if (!isPromise(result) || !isOfZod(schema)) return result;
   // zod also returns a promise if a synchronous refinement throws.
   return result.then((settled) => {
     asynchronous.add(schema);
     return settled;
   });
+}
+
+/** False for an object that copies or inherits from a zod schema, because its `validate` may check more. */
+function isOfZod(schema: NonNullable<Schema>): boolean {
+  const isInstance = schema.constructor !== Object && Object.getPrototypeOf(schema) === schema.constructor?.prototype;
+  return isInstance && schema['~standard'].vendor === 'zod' && 'safeParseAsync' in schema;
 }
 
 function awaitInput(call: Call, log: FailureLog, result: Promise<SchemaResult>): Promise<unknown> {

@@ -74,6 +74,8 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   private answered = false;
   /** Whether the answer is decided, and follows the replies that wait. */
   private isAnswerPending = false;
+  /** Whether a message is invalid, but its error is not known yet. */
+  private isInputRejected = false;
   private headersSent = false;
   /** Whether the call counts among those that wait for their first message. */
   private isWaiting = false;
@@ -140,7 +142,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
         if (type !== FRAME.OPEN)
           throw RpcError.of('MESSAGE_UNDECODABLE', 'the first frame of a call’s stream is not its head');
         this.open(flags, callId, bytes, start, end);
-      } else if (type === FRAME.MESSAGE && this.inputs?.isReleased !== true)
+      } else if (type === FRAME.MESSAGE && this.inputs?.isReleased !== true && !this.isInputRejected)
         this.onMessage(this.call, flags, bytes, start, end);
     } catch (error) {
       this.rejectMessage(RpcError.from(error));
@@ -301,12 +303,23 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     }
     if (this.inputs === undefined) throw RpcError.of('KIND_MISMATCH', `${call.method} takes one message`);
     const checked = this.validate(call, definition.input, message, ++this.receivedMessages);
-    // With an asynchronous schema, a message could overtake an earlier one.
-    if (isPromise(checked)) {
-      checked.catch(() => undefined);
-      throw RpcError.of('INPUT_INVALID', 'an asynchronous schema cannot validate the messages of a stream');
-    }
-    this.inputs.queue.push(checked, sizeBytes, end - start);
+    if (isPromise(checked)) this.rejectPromise(call, checked);
+    else this.inputs.queue.push(checked, sizeBytes, end - start);
+  }
+
+  /**
+   * Fails the call, because with an asynchronous schema a message could overtake an earlier one. But zod also returns a promise
+   * if a synchronous refinement throws, so an immediate rejection decides the error.
+   */
+  private rejectPromise(call: ServerCall, checked: Promise<unknown>): void {
+    const { clock, failureLog } = this.calls.server;
+    const message = 'an asynchronous schema cannot validate the messages of a stream';
+    this.isInputRejected = true;
+    const timer = clock.setTimer(0, () => this.rejectMessage(RpcError.of('INPUT_INVALID', message)));
+    checked.catch((thrown: unknown) => {
+      timer.cancel();
+      if (!call.done) this.rejectMessage(streamSchemaError(thrown, call, failureLog));
+    });
   }
 
   /** Handles the message that the handler needs in order to start: the only one, or the request that precedes a stream. */
@@ -390,7 +403,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
 
   /** Rejects the call when its first message stalls, or has taken too long since `startMs`. */
   private watchProgress(startMs: number): void {
-    const { clock, limits, counters } = this.calls.server;
+    const { clock, limits } = this.calls.server;
     // A message that has not begun may be queued at the client, behind those of its other calls.
     const mayBeQueued = this.reader.pendingBytes === 0 && !this.flow.memory.isPeerUncontrolled;
     const receivedBytes = (): number => this.receivedBytes + (mayBeQueued ? this.probes.receivedBytes : 0);
@@ -400,7 +413,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       if (isInTime && receivedBytes() >= enoughBytes) {
         if (!this.yieldSlot()) this.watchProgress(startMs);
       } else if (mayBeQueued) {
-        counters.refusedOverload++;
+        this.countRefusal();
         this.rejectInput(overloaded('its message waited too long to be sent', limits.retryAfterMs));
       } else this.reject('its message did not arrive in time');
     };
@@ -422,6 +435,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   }
 
   private onInputsEnd(): void {
+    if (this.isInputRejected) return;
     this.inputs?.queue.finish();
     if (!this.started && !this.answered) {
       const missing = this.inputs === undefined ? 'message' : 'request';
@@ -579,16 +593,21 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   }
 
   private faultError(fault: FrameFault): RpcError {
-    const { limits, counters } = this.calls.server;
+    const { limits } = this.calls.server;
     switch (fault) {
       case 'tooLong':
         return RpcError.of('MESSAGE_TOO_LARGE', `a message is larger than ${limits.messageBytesMax} bytes`);
       case 'overBudget':
-        counters.refusedOverload++;
+        this.countRefusal();
         return this.flow.memory.reject('partially received messages', { retryAfterMs: limits.retryAfterMs });
       default:
         return RpcError.of('MESSAGE_UNDECODABLE', `the call’s stream is ${fault}`);
     }
+  }
+
+  /** A call that has started counts as failed instead. */
+  private countRefusal(): void {
+    if (this.call?.hasStarted !== true) this.calls.server.counters.refusedOverload++;
   }
 
   /** Answers invalid input with an error. The handler may have started with earlier messages. */

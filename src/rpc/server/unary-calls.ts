@@ -17,7 +17,7 @@ import { LargeReply } from './large-reply.js';
 import type { MethodBacklog } from './method-backlog.js';
 import { unlessAbandoned } from './method-table.js';
 import { recordEnd, recordStart } from './outcome.js';
-import { checkInput, checkOutput } from './schemas.js';
+import { checkInput, checkOutput, throwUnarySchemaError } from './schemas.js';
 import type { ServerCall } from './server-call.js';
 
 /** Runs the unary calls that arrive on a connection's lanes and answers each exactly once. */
@@ -263,10 +263,15 @@ class AsyncUnaryCall implements StoppableCall, Settle {
 export function checkAndHandle(call: ServerCall, input: unknown): unknown {
   const { definition, handler } = call.served;
   recordStart(call);
-  const checked = checkInput(call, call.connectionCalls.server.failureLog, definition.input, input);
+  let checked: unknown;
+  try {
+    checked = checkInput(call, call.connectionCalls.server.failureLog, definition.input, input);
+  } catch (thrown) {
+    throwUnarySchemaError(thrown);
+  }
   return isPromise(checked) ? handleLater(call, checked) : handler(checked, call);
 }
 
 function handleLater(call: ServerCall, checked: Promise<unknown>): Promise<unknown> {
-  return checked.then((value) => unlessAbandoned(call.served.handler)(value, call));
+  return checked.then((value) => unlessAbandoned(call.served.handler)(value, call), throwUnarySchemaError);
 }

@@ -66,8 +66,9 @@ export const EVENTS: Record<string, CallEvent> = {
     interruption: 'deadline',
   },
   'the input schema raises an RpcError': { input: notFound },
-  'the input schema raises an RpcError later': { ...ASYNCHRONOUS, input: async () => notFound() },
-  'the input schema asks for a retry': { input: () => raise(RpcError.of('OVERLOADED', 'the catalogue is busy')) },
+  'the input schema raises an RpcError later': { input: async () => notFound() },
+  'the input schema accepts later': { input: async () => ({ value: 1 }) },
+  'the input schema asks for a retry, and then accepts': busyOnce(),
   'the input schema passes on the error of a nested call': {
     input: () => raise(operationError('METHOD_UNKNOWN', 'no worker serves stock.count')),
   },
@@ -113,6 +114,17 @@ export const EVENTS: Record<string, CallEvent> = {
     except: /job/,
   },
 };
+
+function busyOnce(): CallEvent {
+  let tries = 0;
+  return {
+    input: () => (++tries === 1 ? raise(RpcError.of('OVERLOADED', 'the catalogue is busy')) : { value: 1 }),
+    condition() {
+      tries = 0;
+      return () => undefined;
+    },
+  };
+}
 
 function truncateRequests(): () => void {
   const { prototype } = ConnectionCalls;
