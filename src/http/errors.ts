@@ -46,9 +46,7 @@ export function publicError(thrown: unknown, method: string | undefined): RpcErr
   if (isShed(thrown)) {
     return new RpcError('UNAVAILABLE', 'the service is overloaded', { reason, maybeExecuted, retryAfterMs });
   }
-  // A count and its limit may be shown. The path after them may contain the keys of a reply.
-  const excess =
-    reason === 'MESSAGE_TOO_LARGE' && /^the \w+ has [\w ,]+, but the limit [\w .,]+\d/.exec(thrown.message);
+  const excess = reason === 'MESSAGE_TOO_LARGE' && EXCEEDED_LIMIT.exec(thrown.message);
   if (excess) return thrown.copy({ details: undefined }, excess[0]);
   const permission = reason === 'FORBIDDEN' && isRecord(details) ? details.right : undefined;
   // A worker may call the same method, as one actor calls another. The message begins with the role that was denied.
@@ -61,6 +59,10 @@ export function publicError(thrown: unknown, method: string | undefined): RpcErr
   if (reason !== 'CLOSED') return thrown.copy({ details: undefined }, rowOf(reason).meaning);
   return new RpcError('UNAVAILABLE', 'the gateway is shutting down', { reason, retryable: true, maybeExecuted });
 }
+
+/** The beginning of an error that gives a count and its limit. The path after it may contain the keys of a reply. */
+const EXCEEDED_LIMIT =
+  /^the \w+ has [\w ,]+, but the limit [\w .,]+\d|^a message (of \d+ bytes )?is larger than (the )?\d+ bytes( allowed)?/;
 
 /** Gives an upload that is too large to buffer the status 413, and rethrows any other error. */
 export function rejectLargeUpload(error: unknown): never {

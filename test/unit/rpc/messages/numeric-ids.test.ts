@@ -6,6 +6,7 @@ import { parseMessage, stringifyMessage } from '../../../../src/http/browser/ind
 import { publicError } from '../../../../src/http/errors.js';
 import { failureReport } from '../../../../src/jobs/runner/failure-report.js';
 import { captureMessage } from '../../../../src/rpc/messages/encoding.js';
+import { tooLarge } from '../../../../src/rpc/messages/payload.js';
 import { dialectOf, FEATURES } from '../../../../src/rpc/wire/hello.js';
 import { isPackedMessage, received, sent } from './packed/codec.js';
 
@@ -75,6 +76,12 @@ describe('a Set or Map with many numeric keys', () => {
         .to.throw(RpcError, `the input has ${excess} (input.ids`)
         .that.satisfies((error: RpcError) => publicError(error, undefined).message === `the input has ${excess}`);
     }
+  });
+
+  it('gets its size and the limit from the gateway if it has too many bytes', () => {
+    expect(publicError(tooLarge(5_000, 4_096), undefined).message).to.equal(
+      'a message of 5000 bytes is larger than the 4096 bytes allowed',
+    );
   });
 
   it("leaves them out of a job's error, whose record an earlier director must decode", () => {
