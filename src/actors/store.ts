@@ -38,8 +38,8 @@ export function claimKey(prefix: string, shard: number): string {
 }
 
 /**
- * A byte with the format, in format 2 the version as a uint32, and then the state as a message. Version 1 is written in
- * format 1, so that 0.3.0 can read it, unless it has typed arrays.
+ * A byte with the format, from format 2 on the version as a uint32, and then the state as a message. Each state gets the lowest
+ * format that holds it, so that earlier releases can read it.
  *
  * @throws RpcError `OUTPUT_INVALID` for a value that no message can hold
  */
@@ -47,7 +47,8 @@ export function encodeState(state: unknown, version = 1): Uint8Array {
   try {
     const message = encodeMessage(state, 'state');
     const isVersioned = version !== 1 || message.needs > DIALECT.EXACT;
-    const head = isVersioned ? Buffer.of(VERSIONED, 0, 0, 0, 0) : Buffer.of(UNVERSIONED);
+    const format = message.needs >= DIALECT.NUMBER_KEYS ? WITH_NUMBER_KEYS : VERSIONED;
+    const head = isVersioned ? Buffer.of(format, 0, 0, 0, 0) : Buffer.of(UNVERSIONED);
     if (isVersioned) head.writeUInt32BE(version, 1);
     return Buffer.concat([head, joinedMessage(message)]);
   } catch (cause) {
@@ -59,11 +60,15 @@ export function encodeState(state: unknown, version = 1): Uint8Array {
 export function decodeState(stored: Uint8Array): { readonly version: number; readonly state: unknown } {
   const bytes = Buffer.from(stored.buffer, stored.byteOffset, stored.length);
   if (bytes[0] === UNVERSIONED) return { version: 1, state: decodeMessage(bytes, 1, bytes.length) };
-  if (bytes[0] !== VERSIONED) throw unsupportedFormat('the state', bytes[0] ?? 0, VERSIONED);
+  if (bytes[0] !== VERSIONED && bytes[0] !== WITH_NUMBER_KEYS)
+    throw unsupportedFormat('the state', bytes[0] ?? 0, WITH_NUMBER_KEYS);
   const state = decodeMessage(bytes, 5, bytes.length);
   return { version: bytes.readUInt32BE(1), state };
 }
 
 export const ACTORS_PREFIX = 'flotilla/actors/';
 const UNVERSIONED = 1;
+/** Adds the version, and typed arrays. */
 const VERSIONED = 2;
+/** Adds a `Map` or `Set` with many numeric keys. */
+const WITH_NUMBER_KEYS = 3;

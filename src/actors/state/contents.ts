@@ -99,7 +99,7 @@ function hasField(object: object, key: string, value: unknown): boolean {
 export function mapContents(contents: Contents, map: (item: unknown, key: string | number) => unknown): Contents {
   if (contents instanceof Uint8Array) return contents;
   if (Array.isArray(contents)) return contents.map(map);
-  const fields = isSparse(Object.keys(contents)) ? shallowCopy(contents) : { ...contents };
+  const fields = shallowCopy(contents);
   for (const key in fields) fields[key] = map(fields[key], key);
   return fields;
 }

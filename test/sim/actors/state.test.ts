@@ -276,14 +276,15 @@ describe('the stored state of an actor', () => {
     return { cluster, isUnchanged };
   }
 
-  for (const [format, version] of [
-    [1, 1],
-    [2, 3],
+  for (const [format, version, state] of [
+    [1, 1, STATE],
+    [2, 3, STATE],
+    [3, 1, new Set(Array(2_049).keys())],
   ] as const) {
     it(`is read and written in format ${format}`, async () => {
       const { cluster, isUnchanged } = await start(format, version);
-      expect(await cluster.stateOf('a')).to.deep.equal(STATE);
-      await cluster.run(cluster.call('a', (actor) => actor.save(STATE)));
+      expect(await cluster.stateOf('a')).to.deep.equal(state);
+      await cluster.run(cluster.call('a', (actor) => actor.save(state)));
       expect(await isUnchanged()).to.equal(true);
     });
   }
