@@ -5,27 +5,29 @@ import { override } from '../messages/override.js';
 import { isNodeStream } from '../messages/source-kinds.js';
 
 /**
- * Observes one interceptor's calls of `next`, to tell whether an abort reaches it from there. All calls share that function, so a
- * request carries an id. If the interceptor builds a request from scratch, only the signal is left, which calls may share.
+ * Observes one interceptor's calls of `next`, to tell whether an abort reaches it from there. All calls share that function, so it
+ * recognises a call by its id and its signal. Neither is enough: the branches of a hedged call share the id, and calls may share a signal.
  */
 export class NextObserver {
-  private readonly waits = new WeakMap<object, Waits>();
+  /** By id, and then by signal. An interceptor may drop the one or replace the other, which is then `UNKNOWN`. */
+  private readonly waits = new WeakMap<object, WeakMap<object, Waits>>();
 
   /** Returns a function that tells whether an abort has reached the interceptor through `next`, or is on its way. */
-  watch(request: Identified, signal: AbortSource): () => boolean {
-    const all = keysOf(request).map((key) => {
-      const waits = this.waits.get(key) ?? { pending: 0, signal, hasSeenAbort: false };
-      this.waits.set(key, waits);
-      // An outer interceptor may retry with a new signal.
-      return Object.assign(waits, { signal, hasSeenAbort: false });
-    });
+  watch(request: ClientRequest, signal: AbortSource): () => boolean {
+    const [id, signalKey] = keysOf(request);
+    const all = [
+      this.begin(id, signalKey, signal),
+      this.begin(id, UNKNOWN, signal),
+      this.begin(UNKNOWN, signalKey, signal),
+    ];
     return () => all.some((waits) => waits.pending > 0 || waits.hasSeenAbort);
   }
 
   /** Call it with what `next` has returned for `request`. */
-  observe(request: Identified, result: ReturnType<ClientInvoke>): void {
-    const [key] = keysOf(request);
-    const waits = key && this.waits.get(key);
+  observe(request: ClientRequest, result: ReturnType<ClientInvoke>): void {
+    const [id, signalKey] = keysOf(request);
+    const bySignal = this.waits.get(id);
+    const waits = bySignal?.get(signalKey) ?? bySignal?.get(UNKNOWN);
     if (waits === undefined) return;
     const observeReads = (iterator: AsyncIterator<unknown>): AsyncIterator<unknown> => {
       override(iterator, 'next', (next) => () => counted(waits, next()));
@@ -35,15 +37,30 @@ export class NextObserver {
     else if (!isNodeStream(result)) observeReads(result as AsyncGenerator<unknown>);
     else override(result as AsyncIterable<unknown>, Symbol.asyncIterator, (iterate) => () => observeReads(iterate()));
   }
+
+  private begin(id: object, signalKey: object, signal: AbortSource): Waits {
+    const bySignal = this.waits.get(id) ?? new WeakMap<object, Waits>();
+    const waits = bySignal.get(signalKey) ?? { pending: 0, signal, hasSeenAbort: false };
+    this.waits.set(id, bySignal.set(signalKey, waits));
+    // An outer interceptor may retry with a new signal.
+    return Object.assign(waits, { signal, hasSeenAbort: false });
+  }
 }
 
-/** Returns `request` itself if it has an id, because interceptors may keep state on a request that they pass to each other. */
+/**
+ * Gives an id to a request and to its options, because an interceptor may rebuild either. A request that has one is returned
+ * itself, because interceptors may keep state on a request that they pass to each other.
+ */
 export function withId<Options extends CallOptions>(request: ClientRequest<Options>): ClientRequest<Options> {
-  return CALL_ID in request ? request : Object.assign({}, request, { [CALL_ID]: {} });
+  if (keysOf(request)[0] !== UNKNOWN) return request;
+  const id: Identified = { [CALL_ID]: {} };
+  return Object.assign({}, request, id, { options: Object.assign({}, request.options, id) });
 }
 
-function keysOf({ [CALL_ID]: id, options }: Identified): object[] {
-  return [id, options?.signal ?? options?.context?.signal].filter((key) => key !== undefined);
+function keysOf(request: ClientRequest): [id: object, signal: object] {
+  const { options } = request;
+  const id = (request as Identified)[CALL_ID] ?? (options as Identified | undefined)?.[CALL_ID];
+  return [id ?? UNKNOWN, options?.signal ?? options?.context?.signal ?? UNKNOWN];
 }
 
 function counted<Value>(waits: Waits, wait: Promise<Value>): Promise<Value> {
@@ -64,4 +81,5 @@ interface Waits {
 
 /** An interceptor passes a symbol on with a copy of its request, but does not see it among the keys. */
 const CALL_ID = Symbol('intercepted call');
-type Identified = ClientRequest & { readonly [CALL_ID]?: object };
+type Identified = { readonly [CALL_ID]?: object };
+const UNKNOWN = {};

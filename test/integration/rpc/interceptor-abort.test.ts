@@ -78,7 +78,6 @@ describe('an abort during a client interceptor', () => {
       };
       await world.run(call(connect(record, record), { signal: new AbortController().signal }));
       expect(seen[1]).to.equal(seen[0]);
-      expect(Object.getOwnPropertySymbols(seen[0]!.options)).to.deep.equal([]);
     });
 
     it(`is no longer awaited when ${kind} has ended`, async () => {
@@ -135,8 +134,37 @@ describe('an abort during a client interceptor', () => {
     expect(await aborted((options) => shop.pay('never', options))).to.equal(7);
   });
 
+  it('also leaves it to one that replaces the signal', async () => {
+    const shop = connect((next) => ({ method, input, options }) => {
+      const request = { method, input, options: { ...options, signal: AbortSignal.any([options.signal!]) } };
+      return Promise.resolve(next(request)).catch(() => token.promise.then(() => 7));
+    });
+    world.clock.setTimer(1_000, () => token.open());
+    expect(await aborted((options) => shop.pay('never', options))).to.equal(7);
+  });
+
+  it('ends the one branch of a call whose signal is aborted', async () => {
+    const fanOut: ClientInterceptor = (next) => (request) => {
+      void errorOf(
+        next({
+          ...request,
+          input: 'never',
+          options: { ...request.options, signal: new AbortController().signal },
+        }) as Promise<unknown>,
+      );
+      return next(request);
+    };
+    const shop = connect(fanOut, (next) => (request) => (request.input === 'never' ? next : withToken(next))(request));
+    const pay = (options: CallOptions) => shop.pay('', { ...options, timeoutMs: 0 });
+    expect((await errorOf(aborted(pay))).code).to.equal('CANCELLED');
+  });
+
   it('ends a call that waits, although another call with its signal is in flight', async () => {
-    const shop = connect((next) => (request) => (request.input === 'never' ? next : withToken(next))(request));
+    const shop = connect(
+      (next) =>
+        ({ method, input, options }) =>
+          (input === 'never' ? next : withToken(next))({ method, input, options: { ...options } }),
+    );
     const calls = (options: CallOptions) => Promise.all(['never', ''].map((pace) => errorOf(shop.pay(pace, options))));
     expect((await aborted(calls)).map(({ code }) => code)).to.deep.equal(['CANCELLED', 'CANCELLED']);
   });
