@@ -4,7 +4,7 @@ import { types } from 'node:util';
 import { isPipelineSource, type Messages } from '../stream-input.js';
 import { InputUse } from './input-use.js';
 import { override } from './override.js';
-import { hasMethod, isCollectionIterator, isNodeStream, isWebStream } from './source-kinds.js';
+import { hasMethod, isBuiltInIterator, isCollectionIterator, isNodeStream, isWebStream } from './source-kinds.js';
 
 /**
  * Returns an iterable that yields all that `source` produces from now on. Most sources wait for their reader, or can be made to
@@ -80,7 +80,9 @@ function subscribe(emitter: AsyncIterable<unknown>): Messages {
   const listenersBefore = countListeners(emitter);
   const iterator = emitter[Symbol.asyncIterator]() as AsyncIterableIterator<unknown>;
   iterator[Symbol.asyncIterator] ??= () => iterator;
-  const isListening = listenersBefore === undefined || countListeners(emitter) !== listenersBefore;
+  // The iterator of `events.on` may listen to another emitter.
+  const isOfNode = isBuiltInIterator(iterator) && !types.isGeneratorObject(iterator);
+  const isListening = isOfNode || listenersBefore === undefined || countListeners(emitter) !== listenersBefore;
   const subscription: Subscription = { emitter, isListening, unread: iterator };
   override(iterator, 'return', (close) => async (value) => {
     const wasUnread = subscription.unread !== undefined;

@@ -20,7 +20,7 @@ export class StreamMeter {
   constructor(stream: Readable) {
     this.stream = stream;
     // A program may join a live stream late on purpose, but not a file.
-    this.hasFlowed = 'path' in stream && 'bytesRead' in stream && stream.readableDidRead && this.hasHadConsumer;
+    this.hasFlowed = 'autoClose' in stream && 'bytesRead' in stream && stream.readableDidRead && this.hasHadConsumer;
     override(stream, 'emit', (emit) => (event: string | symbol, ...args: unknown[]) => {
       if (event === 'data') {
         this.emitted += this.sizeOf(args[0]);
@@ -67,7 +67,9 @@ export class StreamMeter {
   private get hasHadConsumer(): boolean {
     const { readableEnded, readableFlowing, _readableState } = this.stream;
     const isPiped = (_readableState?.pipes?.length ?? 0) > 0;
-    return this.flowsToListener || isPiped || (readableEnded && readableFlowing !== null);
+    // A consumer that was just added has received nothing yet.
+    const hasBegun = (this.flowsToListener || isPiped) && _readableState?.resumeScheduled !== true;
+    return hasBegun || (readableEnded && readableFlowing !== null);
   }
 
   /** A listener that has paused the stream and left has taken its part on purpose. */
@@ -117,6 +119,7 @@ interface StreamState {
   readonly _readableState?: {
     readonly objectMode?: boolean;
     readonly endEmitted?: boolean;
+    readonly resumeScheduled?: boolean;
     readonly pipeTo?: unknown;
     readonly pipes?: readonly unknown[];
   };

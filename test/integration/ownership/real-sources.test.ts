@@ -1,8 +1,10 @@
 /** Sources that wait for real I/O or a garbage collection, which virtual time would outrun. */
+import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { createReadStream, readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import type { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { expect } from 'chai';
@@ -73,9 +75,13 @@ describe('a source with real I/O', () => {
   it('uploads the rest of a file whose header the program has read', async () => {
     const client = await cluster.client();
     const path = new URL(import.meta.url);
-    const file = createReadStream(path, { highWaterMark: 1_024 });
-    await once(file, 'readable');
-    const header = String(file.read(6));
-    expect(header + (await client.service(Files).store(file))).to.equal(readFileSync(path, 'utf8'));
+    for (const watch of [() => undefined, (file: Readable) => file.pipe(createHash('sha256'))]) {
+      const file = createReadStream(path, { highWaterMark: 1_024 });
+      await once(file, 'readable');
+      const header = String(file.read(6));
+      await nextIteration();
+      watch(file);
+      expect(header + (await client.service(Files).store(file))).to.equal(readFileSync(path, 'utf8'));
+    }
   });
 });

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { EventEmitter, on, once } from 'node:events';
-import { createReadStream } from 'node:fs';
+import { createReadStream, openSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { PassThrough, Readable, Stream } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
@@ -240,9 +240,11 @@ describe('the whole input', () => {
       (file) => pipeline(file, createHash('sha256')),
     ];
     for (const consume of consumers) {
-      const file = createReadStream(new URL(import.meta.url), { highWaterMark: 1_024 });
-      await consume(file);
-      expect(await outcomeOf(connect().store(file))).to.equal('INPUT_INVALID');
+      for (const fd of [undefined, openSync(new URL(import.meta.url), 'r')]) {
+        const file = createReadStream(new URL(import.meta.url), { highWaterMark: 1_024, ...(fd && { fd }) });
+        await consume(file);
+        expect(await outcomeOf(connect().store(file))).to.equal('INPUT_INVALID');
+      }
     }
   });
 
@@ -314,6 +316,16 @@ describe('the whole input', () => {
     await nextIteration();
     await world.pass(2 * LIMITS.unreadInputGraceMs);
     expect(isClosed).to.equal(false);
+  });
+
+  it("of an emitter that passes on another's events stops listening if no retry comes", async () => {
+    const inner = new EventEmitter();
+    const outer = Object.assign(new EventEmitter(), { [Symbol.asyncIterator]: () => on(inner, 'row') });
+    await errorOf(world.run(connect().store(outer, BRIEFLY)));
+    await nextIteration();
+    expect(inner.listenerCount('row')).to.equal(1);
+    await world.pass(2 * LIMITS.unreadInputGraceMs);
+    expect(inner.listenerCount('row')).to.equal(0);
   });
 
   it('of an emitter reaches each of two calls', async () => {
