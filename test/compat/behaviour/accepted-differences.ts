@@ -57,6 +57,24 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
     ],
   },
   {
+    reason: 'Corrected: a Set of more than 2,048 ordinary numbers was rejected, although they do not collide.',
+    tests: ['0.3.0', '0.4.0', '0.5.0', '0.6.0'].map((release) => ({
+      file: `${release}/test/unit/http/browser/json-form.test.ts`,
+      title: 'keys that could collide',
+      error: 'to throw TypeError',
+    })),
+  },
+  {
+    reason: "Corrected: the exception of a stream's schema reached the caller verbatim, with the code UNKNOWN.",
+    tests: [
+      {
+        file: '0.6.0/test/integration/http/internal-errors.slow.ts',
+        title: 'logs the error of a schema that throws',
+        error: "expected 'internal APPLICATION' to equal 'unknown APPLICATION'",
+      },
+    ],
+  },
+  {
     reason: 'Reworded: the log line of a failed handler also names the caller.',
     tests: [
       {
