@@ -2,7 +2,7 @@ import { type AbortSource, isPromise } from '../../base/index.js';
 import type { CallOptions } from '../caller.js';
 import type { ClientInvoke, ClientRequest } from '../interceptor.js';
 import { override } from '../messages/override.js';
-import { isNodeStream } from '../messages/source-kinds.js';
+import { hasMethod, isNodeStream } from '../messages/source-kinds.js';
 
 /**
  * Observes one interceptor's calls of `next`, to tell whether an abort reaches it from there. All calls share that function, so it
@@ -34,8 +34,9 @@ export class NextObserver {
       return iterator;
     };
     if (isPromise(result)) void counted(waits, result);
-    else if (!isNodeStream(result)) observeReads(result as AsyncGenerator<unknown>);
-    else override(result as AsyncIterable<unknown>, Symbol.asyncIterator, (iterate) => () => observeReads(iterate()));
+    else if (hasMethod(result, 'next')) observeReads(result as AsyncGenerator<unknown>);
+    else if (isNodeStream(result))
+      override(result as AsyncIterable<unknown>, Symbol.asyncIterator, (iterate) => () => observeReads(iterate()));
   }
 
   private begin(id: object, signalKey: object, signal: AbortSource): Waits {

@@ -134,6 +134,14 @@ describe('an abort during a client interceptor', () => {
     expect(await aborted((options) => shop.pay('never', options))).to.equal(7);
   });
 
+  it('lets an inner interceptor answer synchronously, also with null', async () => {
+    const shop = connect(
+      (next) => next,
+      () => () => null as never,
+    );
+    expect(await shop.pay('', { signal: new AbortController().signal })).to.equal(null);
+  });
+
   it('also leaves it to one that replaces the signal', async () => {
     const shop = connect((next) => ({ method, input, options }) => {
       const request = { method, input, options: { ...options, signal: AbortSignal.any([options.signal!]) } };
