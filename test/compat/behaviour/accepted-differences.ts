@@ -178,8 +178,17 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
     ],
   },
   {
-    reason: 'Not promised: these tests use 2 as the number of an unknown storage format, and format 2 now exists.',
+    reason: 'Not promised: these tests use the next number for an unknown storage format, and that format now exists.',
     tests: [
+      ...[
+        '0.4.0/test/sim/actors/actors.test.ts',
+        '0.5.0/test/sim/actors/actors.slow.ts',
+        '0.6.0/test/sim/actors/actors.slow.ts',
+      ].map((file) => ({
+        file,
+        title: 'a state of another format',
+        error: 'to match /has format 3',
+      })),
       {
         file: '0.3.0/test/sim/actors/actors.test.ts',
         title: 'a state of another format',

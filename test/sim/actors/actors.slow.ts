@@ -299,8 +299,8 @@ describe('actors', () => {
 
   it('do not read a state of another format', async () => {
     await start(1);
-    await run(client.metadata.put('flotilla/actors/cell/state/a', Uint8Array.of(3, 0)));
-    expect((await failure(at().add(1))).message).to.match(/has format 3, but this version reads format 2/);
+    await run(client.metadata.put('flotilla/actors/cell/state/a', Uint8Array.of(4, 0)));
+    expect((await failure(at().add(1))).message).to.match(/has format 4, but this version reads format 3/);
     await run(client.metadata.put('flotilla/actors/cell/state/b', Uint8Array.of(1, 7)));
     expect(await run(at('b').get())).to.equal(7);
   });
