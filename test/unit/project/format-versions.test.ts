@@ -27,6 +27,7 @@ describe('the storage page', () => {
       ['`resumption.json`', constant('src/director/keys/resumption-state.ts', 'VERSION')],
       ['actor state', constant('src/actors/store.ts', 'UNVERSIONED')],
       ['actor state', constant('src/actors/store.ts', 'VERSIONED')],
+      ['actor state', constant('src/actors/store.ts', 'WITH_NUMBER_KEYS')],
       ['jobs', String(JOBS_FORMAT)],
       ['job record', '1'],
       ['job record', '2'],
