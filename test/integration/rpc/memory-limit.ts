@@ -30,6 +30,12 @@ const outcome = (call: Promise<unknown>) =>
     () => 'ok',
     (error: RpcError) => error.reason,
   );
+/** Like `outcome`, and names what the node had no memory for. */
+const outcomeWithCause = (call: Promise<unknown>) =>
+  call.then(
+    () => 'ok',
+    ({ reason, message }: RpcError) => `${reason}: ${/no memory left for (.+) \(/.exec(message)?.[1] ?? message}`,
+  );
 
 /** @param open creates an endpoint of the transport */
 export function describeMemoryLimit(name: string, open: typeof endpoint): void {
@@ -153,17 +159,29 @@ export function describeMemoryLimit(name: string, open: typeof endpoint): void {
     it('fails paused uploads, and not the calls whose handlers read', async () => {
       const { media, state, warnings } = await start(16 * MiB, 256 * MiB);
       const shape = { count: 4, bytes: 128 * KiB };
-      const paused = times(100, () => outcome(media.upload(chunks(shape), { headers: { waits: '1' } })));
-      // While they are still arriving, their partial messages alone can fill so small a budget.
-      await world.until(
-        'all are paused or rejected',
-        () => warnings.includes(REJECTED) && budgets[1]!.queuedBytes === 0,
-      );
+      const paused: Promise<string>[] = [];
+      // One at a time, because the partial messages of a burst could fill so small a budget, and fail any call.
+      for (let count = 1; count <= 100; count += 1) {
+        paused.push(outcomeWithCause(media.upload(chunks(shape), { headers: { waits: '1' } })));
+        await world.until('its handler has paused', () => state.paused === count);
+      }
+      await world.until('a rejection', () => warnings.includes(REJECTED));
       expect(await media.upload(chunks({ ...shape, count: 64 }))).to.equal(64);
       expect(await media.put(Buffer.alloc(3 * MiB))).to.equal(3 * MiB);
       state.proceed();
-      expect(new Set(await paused)).to.deep.equal(new Set(['ok', 'OVERLOADED']));
+      expect(new Set(await Promise.all(paused))).to.deep.equal(
+        new Set(['ok', 'OVERLOADED: the messages of slow readers']),
+      );
       expect(world.rpc.counters.refusedOverload).to.be.above(0);
+    });
+
+    it('rejects single uploads of a burst whose partial messages it cannot hold, and then serves others', async () => {
+      const { media } = await start(4 * MiB, 256 * MiB);
+      const upload = () => outcomeWithCause(media.upload(chunks({ count: 1, bytes: 128 * KiB })));
+      expect(new Set(await times(100, upload))).to.deep.equal(
+        new Set(['ok', 'OVERLOADED: partially received messages']),
+      );
+      expect(await upload()).to.equal('ok');
     });
 
     describe('with two connections of one certificate', () => {
