@@ -1,5 +1,6 @@
 import { PassThrough, pipeline, Readable } from 'node:stream';
 import { operationError, type RpcError } from '../../base/index.js';
+import { hasLostFileStart } from './file-start.js';
 import { FlowHold } from './flow-hold.js';
 import { override } from './override.js';
 import { isLibraryStream } from './source-kinds.js';
@@ -19,8 +20,7 @@ export class StreamMeter {
 
   constructor(stream: Readable) {
     this.stream = stream;
-    // A program may join a live stream late on purpose, but not a file.
-    this.hasFlowed = 'autoClose' in stream && 'bytesRead' in stream && stream.readableDidRead && this.hasHadConsumer;
+    this.hasFlowed = hasLostFileStart(stream);
     override(stream, 'emit', (emit) => (event: string | symbol, ...args: unknown[]) => {
       if (event === 'data') {
         this.emitted += this.sizeOf(args[0]);
@@ -61,15 +61,6 @@ export class StreamMeter {
 
   private get flowsToListener(): boolean {
     return this.stream.readableFlowing === true && this.stream.listenerCount('data') > 0;
-  }
-
-  /** Whether a listener or a pipe takes the whole stream, or has done so. A reader of a header takes only a part. */
-  private get hasHadConsumer(): boolean {
-    const { readableEnded, readableFlowing, _readableState } = this.stream;
-    const isPiped = (_readableState?.pipes?.length ?? 0) > 0;
-    // A consumer that was just added has received nothing yet.
-    const hasBegun = (this.flowsToListener || isPiped) && _readableState?.resumeScheduled !== true;
-    return hasBegun || (readableEnded && readableFlowing !== null);
   }
 
   /** A listener that has paused the stream and left has taken its part on purpose. */
@@ -119,8 +110,6 @@ interface StreamState {
   readonly _readableState?: {
     readonly objectMode?: boolean;
     readonly endEmitted?: boolean;
-    readonly resumeScheduled?: boolean;
     readonly pipeTo?: unknown;
-    readonly pipes?: readonly unknown[];
   };
 }

@@ -1,9 +1,12 @@
 /** Sources that wait for real I/O or a garbage collection, which virtual time would outrun. */
+import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { createReadStream, readFileSync } from 'node:fs';
+import { createReadStream, createWriteStream, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { setImmediate as nextIteration } from 'node:timers/promises';
@@ -82,6 +85,26 @@ describe('a source with real I/O', () => {
       await nextIteration();
       watch(file);
       expect(header + (await client.service(Files).store(file))).to.equal(readFileSync(path, 'utf8'));
+    }
+  });
+
+  it('uploads what a named pipe delivers after the call, although a listener has had its start', async () => {
+    const client = await cluster.client();
+    const folder = mkdtempSync(join(tmpdir(), 'flotilla-'));
+    try {
+      const path = join(folder, 'live');
+      execFileSync('mkfifo', [path]);
+      const [live, producer] = [createReadStream(path), createWriteStream(path)];
+      producer.write('old');
+      await once(
+        live.on('data', () => undefined),
+        'data',
+      );
+      const stored = client.service(Files).store(live);
+      producer.end('new');
+      expect(await stored).to.equal('new');
+    } finally {
+      rmSync(folder, { recursive: true });
     }
   });
 });

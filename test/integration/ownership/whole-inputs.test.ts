@@ -248,6 +248,18 @@ describe('the whole input', () => {
     }
   });
 
+  for (const encoding of [undefined, 'utf8', 'base64'] as const) {
+    it(`is not taken from the rest of a file whose flow resumes with the call, in ${encoding ?? 'bytes'}`, async () => {
+      serve();
+      const file = createReadStream(new URL(import.meta.url), { highWaterMark: 1_024, encoding });
+      file.pipe(new PassThrough({ highWaterMark: 1 }));
+      await once(file, 'pause');
+      while (file.readableLength === 0) await nextIteration();
+      file.pipe(createHash('sha256'));
+      expect(await outcomeOf(connect().store(file))).to.equal('INPUT_INVALID');
+    });
+  }
+
   it('is not taken from the rest of a stream that an interceptor pipes again', async () => {
     serve();
     const pipe: ClientInterceptor = (next) => (request) => {
