@@ -1,6 +1,5 @@
 import { type AbortSource, isPromise } from '../../base/index.js';
-import type { CallOptions } from '../caller.js';
-import type { ClientInvoke, ClientRequest } from '../interceptor.js';
+import { type ClientInvoke, type ClientRequest, hasStreamResult } from '../interceptor.js';
 import { override } from '../messages/override.js';
 import { hasMethod, isNodeStream } from '../messages/source-kinds.js';
 
@@ -29,14 +28,16 @@ export class NextObserver {
     const bySignal = this.waits.get(id);
     const waits = bySignal?.get(signalKey) ?? bySignal?.get(UNKNOWN);
     if (waits === undefined) return;
+    if (isPromise(result)) void counted(waits, result);
+    // A synchronous answer to a unary call may be any value, also one with a `next` method.
+    if (!hasStreamResult(request.method.definition.kind)) return;
     const observeReads = (iterator: AsyncIterator<unknown>): AsyncIterator<unknown> => {
       override(iterator, 'next', (next) => () => counted(waits, next()));
       return iterator;
     };
-    if (isPromise(result)) void counted(waits, result);
-    else if (hasMethod(result, 'next')) observeReads(result as AsyncGenerator<unknown>);
-    else if (isNodeStream(result))
+    if (isNodeStream(result)) {
       override(result as AsyncIterable<unknown>, Symbol.asyncIterator, (iterate) => () => observeReads(iterate()));
+    } else if (hasMethod(result, 'next')) observeReads(result as AsyncGenerator<unknown>);
   }
 
   private begin(id: object, signalKey: object, signal: AbortSource): Waits {
@@ -49,13 +50,14 @@ export class NextObserver {
 }
 
 /**
- * Gives an id to a request and to its options, because an interceptor may rebuild either. A request that has one is returned
- * itself, because interceptors may keep state on a request that they pass to each other.
+ * Gives an id to a request and to its options, because an interceptor may rebuild either. They are not copied, because
+ * interceptors may keep state on what they pass to each other. Neither is the caller's own object, and a frozen one stays as it is.
  */
-export function withId<Options extends CallOptions>(request: ClientRequest<Options>): ClientRequest<Options> {
-  if (keysOf(request)[0] !== UNKNOWN) return request;
-  const id: Identified = { [CALL_ID]: {} };
-  return Object.assign({}, request, id, { options: Object.assign({}, request.options, id) });
+export function identify(request: ClientRequest): void {
+  if (keysOf(request)[0] !== UNKNOWN) return;
+  const id = {};
+  Reflect.set(request, CALL_ID, id);
+  Reflect.set(request.options, CALL_ID, id);
 }
 
 function keysOf(request: ClientRequest): [id: object, signal: object] {

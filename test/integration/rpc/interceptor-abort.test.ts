@@ -142,6 +142,46 @@ describe('an abort during a client interceptor', () => {
     expect(await shop.pay('', { signal: new AbortController().signal })).to.equal(null);
   });
 
+  it('leaves a synchronous answer with a next method as it is', async () => {
+    const page = { next: (count: number) => count };
+    const shop = connect(
+      (next) => next,
+      () => () => page as never,
+    );
+    await shop.pay('', { signal: new AbortController().signal });
+    expect(page.next(2)).to.equal(2);
+  });
+
+  it('passes on the very request and options of an interceptor that adds the first signal', async () => {
+    const seen: ClientRequest[] = [];
+    const shop = connect(
+      (next) => (request) => {
+        const options = Object.assign(Object.create(request.options), { signal: new AbortController().signal });
+        seen.push({ ...request, options });
+        return next(seen[0]!);
+      },
+      (next) => (request) => {
+        seen.push(request);
+        return next(request);
+      },
+    );
+    await world.run(shop.pay('', { headers: { tenant: 'a' } }));
+    expect(seen[1]).to.equal(seen[0]);
+    expect(seen[1]!.options.headers).to.deep.equal({ tenant: 'a' });
+  });
+
+  it("adds nothing to the caller's own options", async () => {
+    const options = { signal: new AbortController().signal };
+    for (const call of Object.values(CALLS))
+      await world.run(
+        call(
+          connect((next) => next),
+          options,
+        ),
+      );
+    expect(Reflect.ownKeys(options)).to.deep.equal(['signal']);
+  });
+
   it('also leaves it to one that replaces the signal', async () => {
     const shop = connect((next) => ({ method, input, options }) => {
       const request = { method, input, options: { ...options, signal: AbortSignal.any([options.signal!]) } };
