@@ -162,8 +162,14 @@ export function describeMemoryLimit(name: string, open: typeof endpoint): void {
       const paused: Promise<string>[] = [];
       // One at a time, because the partial messages of a burst could fill so small a budget, and fail any call.
       for (let count = 1; count <= 100; count += 1) {
-        paused.push(outcomeWithCause(media.upload(chunks(shape), { headers: { waits: '1' } })));
-        await world.until('its handler has paused', () => state.paused === count);
+        const upload = outcomeWithCause(media.upload(chunks(shape), { headers: { waits: '1' } }));
+        let ending: string | undefined;
+        void upload.then((result) => {
+          ending = result;
+        });
+        paused.push(upload);
+        await world.until('its handler has paused', () => state.paused === count || ending !== undefined);
+        expect(state.paused, ending).to.equal(count);
       }
       await world.until('a rejection', () => warnings.includes(REJECTED));
       expect(await media.upload(chunks({ ...shape, count: 64 }))).to.equal(64);
@@ -175,13 +181,11 @@ export function describeMemoryLimit(name: string, open: typeof endpoint): void {
       expect(world.rpc.counters.refusedOverload).to.be.above(0);
     });
 
-    it('rejects single uploads of a burst whose partial messages it cannot hold, and then serves others', async () => {
-      const { media } = await start(4 * MiB, 256 * MiB);
-      const upload = () => outcomeWithCause(media.upload(chunks({ count: 1, bytes: 128 * KiB })));
-      expect(new Set(await times(100, upload))).to.deep.equal(
-        new Set(['ok', 'OVERLOADED: partially received messages']),
-      );
-      expect(await upload()).to.equal('ok');
+    it('rejects only the upload whose partial message it cannot hold', async () => {
+      const { media } = await start(3 * MiB, 256 * MiB);
+      const upload = (bytes: number) => outcomeWithCause(media.upload(chunks({ count: 1, bytes })));
+      expect(await upload(3.5 * MiB)).to.equal('OVERLOADED: partially received messages');
+      expect(await upload(128 * KiB)).to.equal('ok');
     });
 
     describe('with two connections of one certificate', () => {
@@ -198,7 +202,7 @@ export function describeMemoryLimit(name: string, open: typeof endpoint): void {
       it('fails only the paused uploads that free memory, and not an upload whose handler reads', async () => {
         const started = await start(16 * MiB, 256 * MiB);
         const tiny = started.media.upload(chunks({ count: 3, bytes: 10 }), { headers: { waits: '1' } });
-        await world.until('it is paused', () => budgets[0]!.unreadBytes > 0);
+        await world.until('it is paused', () => started.state.paused === 1 && budgets[0]!.unreadBytes > 0);
         const paused = await fillMemory(started);
         const replica = serviceClient(Media, world.channel(started.options));
         expect(await replica.upload(chunks({ count: 3, bytes: MiB }))).to.equal(3);
