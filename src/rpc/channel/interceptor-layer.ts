@@ -24,7 +24,7 @@ import { override } from '../messages/override.js';
 import { iteratorOf } from '../messages/source.js';
 import { hasMethod, isNodeStream, isOpenBeforeRead } from '../messages/source-kinds.js';
 import { messagesOf } from '../stream-input.js';
-import { identify, NextObserver } from './next-observer.js';
+import { NextObserver, withId } from './next-observer.js';
 import { ownStream } from './owned-stream.js';
 import type { CallerLifetime } from './retry-wait.js';
 
@@ -52,11 +52,11 @@ export function interceptorLayer<Options extends CallOptions>(
     if (earlier === undefined) return invoke(request);
     return waitForEarlier(caller.clock, earlier, request.options?.timeoutMs).then(() => invoke(request));
   };
-  return (request) => {
-    const hasReplies = hasStreamResult(request.method.definition.kind);
-    const signal = eitherSignal(request.options?.signal ?? undefined, request.options?.context?.signal);
-    if (signal === undefined) return hasReplies ? streamOf(start(request)) : start(request);
-    identify(request);
+  return (given) => {
+    const hasReplies = hasStreamResult(given.method.definition.kind);
+    const signal = eitherSignal(given.options?.signal ?? undefined, given.options?.context?.signal);
+    if (signal === undefined) return hasReplies ? streamOf(start(given)) : start(given);
+    const request = withId(given);
     const call = new InterceptedCall(caller.clock, signal, observer.watch(request, signal), (finished) => {
       const input = sharedInputOf(request);
       if (input !== undefined) abandoned.set(input, finished);
@@ -74,7 +74,7 @@ function withOwnedInput<Options extends CallOptions>(
 ): ClientInvoke<Options> {
   return (request) => {
     if (!hasStreamInput(request.method.definition.kind)) return invoke(request);
-    // The request is replaced only if necessary, because interceptors may keep state on it.
+    // As in `withId`, the request is replaced only if necessary.
     const hasOwner = request.options?.ownerSignal !== undefined;
     return ownStream(
       caller,

@@ -2,22 +2,24 @@
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { createReadStream, createWriteStream, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { createReadStream, createWriteStream, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
-import { buffer } from 'node:stream/consumers';
+import { buffer, text } from 'node:stream/consumers';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { expect } from 'chai';
 import { Cluster, clientStream, defineService, implement, serverStream, silentLogger } from '../../../src/index.js';
 import type { ServerInterceptor } from '../../../src/rpc/index.js';
 import { collectGarbage } from '../../support/heap.js';
+import { skip } from '../../support/skip.js';
 import { until } from '../cluster/support.js';
 
 const Files = defineService('files', {
   store: clientStream<Uint8Array, string>(),
+  storeText: clientStream<string, string>(),
   load: serverStream<null, Uint8Array>(),
 });
 
@@ -30,6 +32,7 @@ describe('a source with real I/O', () => {
     isCollected = true;
   });
   let cluster: Cluster;
+  let folder: string;
 
   async function fetchBody() {
     const response = await fetch(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
@@ -48,12 +51,13 @@ describe('a source with real I/O', () => {
   }
 
   before(async () => {
+    folder = mkdtempSync(join(tmpdir(), 'flotilla-'));
     await once(server.listen(0, '127.0.0.1'), 'listening');
     const delayDownloads: ServerInterceptor = (next, { name }) =>
       name === 'files.load' ? (input, context) => afterCollection(next(input, context)) : next;
     cluster = await Cluster.local({ workers: 0, services: [], logger: silentLogger });
     await cluster.addWorker({
-      services: [implement(Files, { store: textOf, load: fetchBody as never })],
+      services: [implement(Files, { store: textOf, storeText: text, load: fetchBody as never })],
       interceptors: [delayDownloads],
     });
   });
@@ -63,6 +67,7 @@ describe('a source with real I/O', () => {
   after(async () => {
     server.close();
     await cluster.close();
+    rmSync(folder, { recursive: true });
   });
 
   it('uploads the body of a fetch whose response is garbage collected while the call waits', async () => {
@@ -88,23 +93,32 @@ describe('a source with real I/O', () => {
     }
   });
 
-  it('uploads what a named pipe delivers after the call, although a listener has had its start', async () => {
+  for (const encoding of ['utf8', 'utf16le', 'base64'] as const) {
+    it(`uploads a piped file whose header the program has read and put back, in ${encoding}`, async () => {
+      const client = await cluster.client();
+      const path = join(folder, encoding);
+      writeFileSync(path, 'ファイル'.repeat(999));
+      const file = createReadStream(path, { highWaterMark: 1_024, encoding });
+      await once(file, 'readable');
+      file.unshift(file.read(4), encoding);
+      await until(() => file.bytesRead > 1_024 || file.readableLength >= 1_024);
+      await nextIteration();
+      file.pipe(createHash('sha256'));
+      expect(await client.service(Files).storeText(file)).to.equal(readFileSync(path, encoding));
+    });
+  }
+
+  it('uploads what a named pipe delivers after the call, although a listener has had its start', async function () {
+    if (process.platform === 'win32') skip(this, 'Windows has no mkfifo');
     const client = await cluster.client();
-    const folder = mkdtempSync(join(tmpdir(), 'flotilla-'));
-    try {
-      const path = join(folder, 'live');
-      execFileSync('mkfifo', [path]);
-      const [live, producer] = [createReadStream(path), createWriteStream(path)];
-      producer.write('old');
-      await once(
-        live.on('data', () => undefined),
-        'data',
-      );
-      const stored = client.service(Files).store(live);
-      producer.end('new');
-      expect(await stored).to.equal('new');
-    } finally {
-      rmSync(folder, { recursive: true });
-    }
+    const path = join(folder, 'live');
+    execFileSync('mkfifo', [path]);
+    const [live, producer] = [createReadStream(path), createWriteStream(path)];
+    live.on('data', () => undefined);
+    producer.write('old');
+    await once(live, 'data');
+    const stored = client.service(Files).store(live);
+    producer.end('new');
+    expect(await stored).to.equal('new');
   });
 });

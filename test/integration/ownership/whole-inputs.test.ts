@@ -238,6 +238,7 @@ describe('the whole input', () => {
         return once(file, 'pause');
       },
       (file) => pipeline(file, createHash('sha256')),
+      (file) => once(file, 'data').then(() => once(file, 'data')),
     ];
     for (const consume of consumers) {
       for (const fd of [undefined, openSync(new URL(import.meta.url), 'r')]) {
