@@ -1,4 +1,5 @@
 import { type AbortSource, isPromise } from '../../base/index.js';
+import type { CallOptions } from '../caller.js';
 import { type ClientInvoke, type ClientRequest, hasStreamResult } from '../interceptor.js';
 import { override } from '../messages/override.js';
 import { hasMethod, isNodeStream } from '../messages/source-kinds.js';
@@ -49,15 +50,23 @@ export class NextObserver {
   }
 }
 
-/**
- * Gives an id to a request and to its options, because an interceptor may rebuild either. They are not copied, because
- * interceptors may keep state on what they pass to each other. Neither is the caller's own object, and a frozen one stays as it is.
- */
-export function identify(request: ClientRequest): void {
-  if (keysOf(request)[0] !== UNKNOWN) return;
+/** Gives an id to a request and to its options, because an interceptor may rebuild either. */
+export function withId<Options extends CallOptions>(request: ClientRequest<Options>): ClientRequest<Options> {
+  if (keysOf(request)[0] !== UNKNOWN) return request;
   const id = {};
-  Reflect.set(request, CALL_ID, id);
-  Reflect.set(request.options, CALL_ID, id);
+  const options = tagged(request.options, id);
+  return tagged(options === request.options ? request : { ...request, options }, id);
+}
+
+/**
+ * Copies `target` only if it is frozen, because interceptors may keep state on what they pass to each other. The options of the
+ * caller have been copied before.
+ */
+function tagged<Target extends object>(target: Target, id: object): Target {
+  const extensible: Target = Object.isExtensible(target)
+    ? target
+    : Object.create(Object.getPrototypeOf(target), Object.getOwnPropertyDescriptors(target));
+  return Object.assign(extensible, { [CALL_ID]: id });
 }
 
 function keysOf(request: ClientRequest): [id: object, signal: object] {

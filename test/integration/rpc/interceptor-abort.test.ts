@@ -191,6 +191,21 @@ describe('an abort during a client interceptor', () => {
     expect(await aborted((options) => shop.pay('never', options))).to.equal(7);
   });
 
+  it('also leaves it to one that rebuilds frozen options', async () => {
+    const controller = new AbortController();
+    const shop = connect(
+      (next) => (request) => next(Object.freeze({ ...request, options: Object.freeze({ signal: controller.signal }) })),
+      (next) =>
+        ({ method, input, options }) => {
+          const request = { method, input, options: { ...options, signal: AbortSignal.any([options.signal!]) } };
+          return Promise.resolve(next(request)).catch(() => token.promise.then(() => 7));
+        },
+    );
+    world.clock.setTimer(100, () => controller.abort());
+    world.clock.setTimer(1_000, () => token.open());
+    expect(await world.run(shop.pay('never'))).to.equal(7);
+  });
+
   it('ends the one branch of a call whose signal is aborted', async () => {
     const fanOut: ClientInterceptor = (next) => (request) => {
       void errorOf(
