@@ -2,6 +2,7 @@ import type { Suite } from '../harness/suite.js';
 import { actorsSuite } from './actors.js';
 import { applicationSuite } from './application.js';
 import { backupSuite } from './backup.js';
+import { balancingSuite } from './balancing.js';
 import { clusterSuite } from './cluster.js';
 import { codecSuite } from './codec.js';
 import { embeddingsSuite } from './embeddings.js';
@@ -28,6 +29,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   application: applicationSuite,
   rpc: rpcSuite,
   cluster: clusterSuite,
+  balancing: balancingSuite,
   pool: poolSuite,
   overload: overloadSuite,
   jobs: jobsSuite,
