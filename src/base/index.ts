@@ -67,7 +67,7 @@ export {
 } from './errors/errors.js';
 export { isFailureId, type LoggedFailure, loggedFailureOf, newFailureId } from './errors/failure-id.js';
 export { type ErrorOrigin, originOf, setOrigin } from './errors/origin.js';
-export { RPC_CODES, type RpcCode } from './errors/reason-row.js';
+export { RPC_CODES, type RpcCode, SERVER_FAULTS } from './errors/reason-row.js';
 export { SETUP_REASONS } from './errors/setup-reasons.js';
 export { SLOW_TCP_PEER, showsSlowPeer } from './errors/slow-peer.js';
 export { withoutStackTraces } from './errors/without-stack.js';

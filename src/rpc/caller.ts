@@ -156,6 +156,8 @@ export interface NodeChannel extends Caller {
   readonly inFlight: number;
   /** The number of in-flight calls at the peer, from all its clients, according to its last reply. */
   readonly peerLoad: number;
+  /** The open streams of replies within `peerLoad`, by method. @internal */
+  readonly peerStreams?: ReadonlyMap<string, number> | undefined;
   /** Whether the peer accepts no new calls. */
   readonly peerDraining: boolean;
   /** Whether a request is still unsent, so that the next one would share its packet. @internal */

@@ -46,6 +46,7 @@ export {
   type ClientRequest,
   chainClient,
   hasStreamInput,
+  hasStreamResult,
   type ServerInterceptor,
 } from './interceptor.js';
 export { lateImplementation } from './late-implementation.js';

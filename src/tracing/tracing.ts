@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module';
 import type { Attributes, Context, Span, SpanKind } from '@opentelemetry/api';
-import { FlotillaError, isError, type RpcCode, RpcError } from '../base/index.js';
+import { FlotillaError, isError, type RpcCode, RpcError, SERVER_FAULTS } from '../base/index.js';
 import {
   type CallContext,
   type Carrier,
@@ -140,16 +140,6 @@ const HANDLER_CONTEXT = Symbol.for('flotilla-rpc.handlerContext');
 function isServerFault(error: RpcError): boolean {
   return SERVER_FAULTS.has(error.code) && !isRedirect(error);
 }
-
-/** Codes that mean a failure of the server. The others are mistakes or decisions of the caller, as in the conventions for gRPC. */
-const SERVER_FAULTS: ReadonlySet<RpcCode> = new Set<RpcCode>([
-  'UNKNOWN',
-  'DEADLINE_EXCEEDED',
-  'UNIMPLEMENTED',
-  'INTERNAL',
-  'UNAVAILABLE',
-  'DATA_LOSS',
-]);
 
 /**
  * The span of one call, following the OpenTelemetry semantic conventions for RPC spans

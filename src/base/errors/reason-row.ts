@@ -20,6 +20,16 @@ export const RPC_CODES = [
 
 export type RpcCode = (typeof RPC_CODES)[number];
 
+/** Codes that mean a failure of the server. The others are mistakes or decisions of the caller, as in the conventions for gRPC. */
+export const SERVER_FAULTS: ReadonlySet<RpcCode> = new Set<RpcCode>([
+  'UNKNOWN',
+  'DEADLINE_EXCEEDED',
+  'UNIMPLEMENTED',
+  'INTERNAL',
+  'UNAVAILABLE',
+  'DATA_LOSS',
+]);
+
 /**
  * How far the request of a failed call got:
  *

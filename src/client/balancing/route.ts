@@ -1,5 +1,7 @@
 import type { WorkerRecord } from '../../registry/index.js';
+import { hasStreamResult } from '../../rpc/index.js';
 import { type Filter, parseFilter } from './filter.js';
+import { MethodLoad } from './load.js';
 import type { Standing } from './standing.js';
 import { type Candidate, USABILITY } from './strategy.js';
 
@@ -10,7 +12,7 @@ export interface RoutedWorker extends Candidate {
   readonly standing?: Standing;
   /** Until this time, the worker counts as overloaded. */
   readonly overloadedUntilMs?: number;
-  /** The moving average of `othersLoad`, which does not expire. `undefined` without a report. @internal */
+  /** The moving average of `othersLoad` without streams, which does not expire. `undefined` without a report. @internal */
   reportedLoad?: number | undefined;
   /** Set if the client has a channel to the worker. @internal */
   readonly openChannel?: object | undefined;
@@ -34,6 +36,8 @@ export interface WorkerRoute<L extends RoutedWorker = RoutedWorker> {
   readonly method: string;
   readonly filterText: string | undefined;
   readonly filter: Filter;
+  /** Shared by all routes of the method. @internal */
+  readonly load: MethodLoad;
   version: number;
   /** The list is replaced when it or one of its records changes, so strategies may cache what they derive from it. */
   workers: readonly L[];
@@ -56,6 +60,7 @@ export class Route<L extends RoutedWorker> implements WorkerRoute<L> {
   readonly method: string;
   readonly filterText: string | undefined;
   readonly filter: Filter;
+  readonly load: MethodLoad;
   version = -1;
   workers: readonly L[] = [];
   isLimited = false;
@@ -66,8 +71,9 @@ export class Route<L extends RoutedWorker> implements WorkerRoute<L> {
   private readonly limited = new Set<L>();
 
   /** @throws FlotillaError `FILTER_INVALID` */
-  constructor(method: string, filterText: string | undefined) {
+  constructor(method: string, filterText: string | undefined, load = new MethodLoad(method)) {
     this.method = method;
+    this.load = load;
     this.filterText = filterText;
     this.filter = parseFilter(filterText ?? '');
   }
@@ -105,10 +111,10 @@ export class Route<L extends RoutedWorker> implements WorkerRoute<L> {
 
   private classify(worker: L): void {
     if (worker.standing?.isDemoted === true) this.demoted.add(worker);
-    const { methods } = worker.record;
-    if (methods.some(({ name, concurrency }) => concurrency !== undefined && name === this.method)) {
-      this.limited.add(worker);
-    }
+    const method = worker.record.methods.find(({ name }) => name === this.method);
+    if (method === undefined) return;
+    if (method.concurrency !== undefined) this.limited.add(worker);
+    this.load.isStream = hasStreamResult(method.kind);
   }
 
   private summarise(): void {

@@ -1,6 +1,7 @@
 import type { Random } from '../../base/index.js';
 import { advertisedDefinition, type WorkerRecord } from '../../registry/index.js';
 import type { ClusterCallOptions, MethodRef } from '../../rpc/index.js';
+import type { MethodLoad } from './load.js';
 import {
   describesMethod,
   isHealthy,
@@ -60,6 +61,7 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
       usabilityMin: USABILITY.alive,
       zone: undefined,
       subset: undefined,
+      load: undefined,
     };
   }
 
@@ -93,13 +95,18 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
     if (filterText !== undefined && filterText !== '') {
       route = routes.filtered.get(filterText);
       if (route === undefined) {
-        route = new Route(method, filterText);
+        route = new Route(method, filterText, routes.unfiltered.load);
         if (routes.filtered.size >= ROUTES_MAX) routes.filtered.clear();
         routes.filtered.set(filterText, route);
       }
     }
     if (route.version !== this.version) this.renew(route);
     return route;
+  }
+
+  /** The load for a method for which this client has looked for workers. @internal */
+  loadOf(method: string): MethodLoad | undefined {
+    return this.routes.get(method)?.unfiltered.load;
   }
 
   /** Whether this client has looked for workers of a method. */
@@ -126,17 +133,17 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
       if (member !== undefined) return member;
     }
     if (!isInPanic(route)) {
-      const alive = this.pickAmong(route.workers, USABILITY.alive, options, excluded);
+      const alive = this.pickAmong(route, route.workers, USABILITY.alive, options, excluded);
       if (alive !== undefined) return alive;
     }
     this.reserve?.seek(route, subset?.workers);
     if (options?.hashKey !== undefined && this.subsetFor(route, undefined) !== undefined) {
       // The strategy has an index of this list, but would have to build one for a filtered copy.
-      const owner = this.pickAmong(route.workers, USABILITY.suspected, options, excluded);
+      const owner = this.pickAmong(route, route.workers, USABILITY.suspected, options, excluded);
       if (owner === undefined || isHealthy(owner)) return owner;
     }
-    const healthy = this.pickAmong(route.workers.filter(isHealthy), USABILITY.suspected, options, excluded);
-    return healthy ?? this.pickAmong(route.workers, USABILITY.suspected, options, excluded);
+    const healthy = this.pickAmong(route, route.workers.filter(isHealthy), USABILITY.suspected, options, excluded);
+    return healthy ?? this.pickAmong(route, route.workers, USABILITY.suspected, options, excluded);
   }
 
   /** Picks among the healthy workers that need no handshake. @internal */
@@ -144,7 +151,7 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
     const isReady = (worker: L): boolean => worker.isConnected === true && isHealthy(worker);
     const members = this.subsetFor(route, undefined)?.candidates().filter(isReady) ?? NONE;
     const workers = members.length > 0 ? members : route.workers.filter(isReady);
-    return this.pickAmong(workers, USABILITY.suspected, undefined, excluded);
+    return this.pickAmong(route, workers, USABILITY.suspected, undefined, excluded);
   }
 
   /** Lets the client look for more workers for a route. */
@@ -182,7 +189,7 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
     let worker = this.pick(route, options, excluded);
     if (worker !== undefined && !hasCapacity(worker)) {
       const { workers } = this.subsetFor(route, options) ?? route;
-      worker = this.pickAmong(workers.filter(hasCapacity), USABILITY.alive, options, excluded);
+      worker = this.pickAmong(route, workers.filter(hasCapacity), USABILITY.alive, options, excluded);
     }
     if (worker !== undefined && isHealthy(worker)) return worker;
     if (!route.workers.some(isHealthy)) route.noneAliveUntilMs = nowMs + NONE_ALIVE_MS;
@@ -208,12 +215,13 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
 
   private pickMember(route: WorkerRoute<L>, subset: Subset<L>, excluded: readonly L[] | undefined): L | undefined {
     const candidates = subset.candidates();
-    if (!isInPanic(route)) return this.pickAmong(candidates, USABILITY.alive, undefined, excluded, subset);
+    if (!isInPanic(route)) return this.pickAmong(route, candidates, USABILITY.alive, undefined, excluded, subset);
     this.reserve?.seek(route, candidates);
-    return this.pickAmong(candidates.filter(isHealthy), USABILITY.suspected, undefined, excluded, subset);
+    return this.pickAmong(route, candidates.filter(isHealthy), USABILITY.suspected, undefined, excluded, subset);
   }
 
   private pickAmong(
+    { load }: WorkerRoute<L>,
     workers: readonly L[],
     usabilityMin: Usability,
     options: ClusterCallOptions | undefined,
@@ -221,6 +229,8 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
     subset?: Subset<L>,
   ): L | undefined {
     const { context } = this;
+    load.age(1 / Math.max(workers.length, 1));
+    context.load = load;
     context.subset = subset;
     context.hashKey = options?.hashKey;
     context.excluded = excluded;

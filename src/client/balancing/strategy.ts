@@ -1,6 +1,7 @@
 import { hashId, mixBits, type Random } from '../../base/index.js';
 import type { BalancingSettings, StrategyName } from '../../config/index.js';
 import type { Liveness } from '../../registry/index.js';
+import { MethodLoad, type OpenStreams } from './load.js';
 import { RendezvousIndex, scoreOf } from './rendezvous.js';
 
 /** A worker as a strategy sees it. The fields are updated when something changes, so that a pick only reads them. */
@@ -11,6 +12,8 @@ export interface Candidate {
   readonly slotsToRequest?: number;
   /** Other clients' in-flight calls at the worker, as reported in its replies; 0 if unknown or stale. */
   readonly othersLoad: number;
+  /** The streams among those calls. @internal */
+  readonly streams?: OpenStreams;
   /** Smoothed duration of a call in milliseconds; 0 before the first reply. */
   readonly latencyMs: number;
   /** The share of the load that the worker should get now: its `capacity`, reduced during slow start. Never 0. */
@@ -50,7 +53,12 @@ export interface PickContext {
   zone: string | undefined;
   /** Set if the candidates are from a subset, which has already preferred workers by their capacity. @internal */
   subset?: { inclusionOf(candidate: Candidate): number } | undefined;
+  /** The load of the candidates for the call's method. @internal */
+  load?: MethodLoad | undefined;
 }
+
+/** For a context that no client has made. */
+const ANY_METHOD = new MethodLoad('');
 
 /**
  * Chooses the worker of a call. A strategy may keep state such as a cursor. It must not use a clock or `Math.random`.
@@ -70,8 +78,8 @@ export function eligible(candidate: Candidate, context: PickContext): boolean {
 }
 
 /**
- * Picks the worker with the fewest in-flight calls relative to its weight. Calls of other clients count too, as
- * reported in the worker's replies. Ties are broken at random, because clients that see the same numbers would
+ * Picks the worker with the lowest load relative to its weight. Calls of other clients count too, as reported in the
+ * worker's replies, and so do recent failures. Ties are broken at random, because clients that see the same numbers would
  * otherwise all pick the same worker. The exception is a worker to which the previous call is about to be sent: it wins
  * a tie, so that both calls share a packet.
  */
@@ -88,7 +96,7 @@ export class LeastConnections implements Strategy {
     for (let index = 0; index < candidates.length; index += 1) {
       const candidate = candidates[index] as C;
       if (!eligible(candidate, context)) continue;
-      const load = loadOf(candidate);
+      const load = (context.load ?? ANY_METHOD).of(candidate);
       if (best === undefined || load < bestLoad) {
         best = candidate;
         bestLoad = load;
@@ -109,11 +117,6 @@ export class LeastConnections implements Strategy {
     const isCounted = previous !== undefined && previous.outstanding > this.previousOutstanding;
     return isCounted && previous.hasPendingFrame === true ? previous : undefined;
   }
-}
-
-/** The worker's in-flight calls, including the new one, per unit of weight. */
-function loadOf(candidate: Candidate): number {
-  return (candidate.outstanding + (candidate.slotsToRequest ?? 0) + candidate.othersLoad + 1) / candidate.weight;
 }
 
 /**
@@ -205,12 +208,15 @@ export class PowerOfTwo implements Strategy {
     if (first === undefined) return undefined;
     const second = pickRandom(candidates, context, first);
     if (second === undefined) return first;
-    return costOf(second) < costOf(first) ? second : first;
+    const { load = ANY_METHOD } = context;
+    // Failures are fast, so the latency of a failing worker means nothing.
+    if (load.healthOf(first) < 1 || load.healthOf(second) < 1) return load.of(second) < load.of(first) ? second : first;
+    return costOf(second, load) < costOf(first, load) ? second : first;
   }
 }
 
-function costOf(candidate: Candidate): number {
-  return loadOf(candidate) * Math.max(candidate.latencyMs, LATENCY_FLOOR_MS);
+function costOf(candidate: Candidate, load: MethodLoad): number {
+  return load.of(candidate) * Math.max(candidate.latencyMs, LATENCY_FLOOR_MS);
 }
 
 /** Lower bound on the latency. A worker without samples has latency 0, so it looks fast and gets its first calls. */
@@ -276,7 +282,8 @@ const SHORT_LIST_MAX = 32;
 
 /**
  * Applies a strategy to the workers of one zone first. The strategy may pick from all zones in two cases:
- * - No worker of the zone can be used: all have failed, are draining or ejected, or this call has failed there.
+ * - No worker of the zone can be used: all have failed, are draining, are ejected or keep failing the method, or this
+ *   call has failed there.
  * - The zone is overloaded: its load per unit of weight exceeds `spillFactor` times that of the other zones by more
  *   than {@link SPILL_LOAD_MIN} calls. Calls stay in the zone again as soon as the load is below that.
  */
@@ -316,23 +323,24 @@ export class ZonePreference implements Strategy {
   }
 
   private isOverloaded(candidates: readonly Candidate[], context: PickContext): boolean {
+    const { load = ANY_METHOD } = context;
     let localLoad = 0;
     let localWeight = 0;
     let otherLoad = 0;
     let otherWeight = 0;
     for (let index = 0; index < candidates.length; index += 1) {
       const candidate = candidates[index] as Candidate;
-      if (!eligible(candidate, context)) continue;
-      const load = candidate.outstanding + candidate.othersLoad;
+      // Failures do not move a key, which may have caused them.
+      if (!eligible(candidate, context) || (context.hashKey === undefined && load.healthOf(candidate) === 0)) continue;
       if (candidate.zone === this.zone) {
-        localLoad += load;
+        localLoad += load.callsAlike(candidate);
         localWeight += candidate.weight;
       } else {
-        otherLoad += load;
+        otherLoad += load.callsAlike(candidate);
         otherWeight += candidate.weight;
       }
     }
-    if (localWeight === 0 || otherWeight === 0) return false;
+    if (localWeight === 0 || otherWeight === 0) return otherWeight > 0;
     return localLoad / localWeight > this.spillFactor * (otherLoad / otherWeight) + SPILL_LOAD_MIN;
   }
 }

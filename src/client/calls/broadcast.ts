@@ -86,11 +86,11 @@ function callOne(
     worker.countStart();
     worker.channel.begin(method, input, options, {
       resolve: (value) => {
-        recordSuccess(env, worker);
+        recordSuccess(env, method, worker);
         resolve(value);
       },
       reject: (error) => {
-        recordFailure(env, worker, error);
+        recordFailure(env, method, worker, error);
         reject(error);
       },
     });

@@ -56,7 +56,7 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
   resolve(value: unknown): void {
     const worker = this.endAttempt();
     this.lazyLoop?.picker.onEnd(worker, undefined);
-    recordSuccess(this.env, worker);
+    recordSuccess(this.env, this.method, worker);
     this.succeed(value, worker);
   }
 
@@ -65,7 +65,7 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
     const worker = this.endAttempt();
     const loop = this.loop();
     loop.picker.onEnd(worker, error);
-    recordFailure(this.env, worker, error, loop.picker);
+    recordFailure(this.env, this.method, worker, error, loop.picker);
     if (!this.isSettled && this.lazyExtras?.onMainFailure(error, worker) !== false) loop.onFailure(error, worker, true);
   }
 

@@ -110,12 +110,12 @@ export class ExtraAttempts {
       rescue: () => this.rescue(),
       resolve: (value) => {
         end();
-        recordSuccess(env, worker);
+        recordSuccess(env, loop.method, worker);
         call.succeed(value, worker);
       },
       reject: (error) => {
         end();
-        recordFailure(env, worker, error);
+        recordFailure(env, loop.method, worker, error);
         if (!call.isSettled) this.onFailure(error, worker);
       },
     };

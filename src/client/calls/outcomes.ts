@@ -1,21 +1,28 @@
 /** What the outcome of an attempt says about its worker. */
-import { REASONS, type RpcError } from '../../base/index.js';
-import { isQueueTimeout, isShed, lossBehind, unreadyReasonOf } from '../../rpc/index.js';
+import { REASONS, type RpcError, SERVER_FAULTS } from '../../base/index.js';
+import { isQueueTimeout, isShed, lossBehind, type MethodRef, unreadyReasonOf } from '../../rpc/index.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import { isAnswer } from '../workers/worker-probe.js';
 import type { CallEnvironment } from './environment.js';
 import type { Picker } from './pickers/picker.js';
 
 /** Records that `worker` has answered a call with a result. Successes refill the retry budget. */
-export function recordSuccess(env: CallEnvironment, worker: RemoteWorker): void {
+export function recordSuccess(env: CallEnvironment, method: MethodRef, worker: RemoteWorker): void {
+  env.router.loadOf(method.name)?.onSuccess(worker);
   worker.countAnswer();
   worker.succeededMs = worker.answeredMs;
   worker.outlier.failures = 0;
   env.budget.deposit();
 }
 
-/** Records that a call on `worker` has failed. Errors that are the worker's fault count towards its ejection. */
-export function recordFailure(env: CallEnvironment, worker: RemoteWorker, error: RpcError, picker?: Picker): void {
+/** Records that a call on `worker` has failed. Errors that are the worker's fault count as load, and some towards its ejection. */
+export function recordFailure(
+  env: CallEnvironment,
+  method: MethodRef,
+  worker: RemoteWorker,
+  error: RpcError,
+  picker?: Picker,
+): void {
   // The request has never left this client.
   if (isQueueTimeout(error) && error.cause !== undefined) {
     worker.countEnd();
@@ -27,10 +34,18 @@ export function recordFailure(env: CallEnvironment, worker: RemoteWorker, error:
   // One overloaded actor says nothing about its worker.
   if (isShed(error) && !error.maybeExecuted && picker?.mode !== 'owner') env.workers.markOverloaded(worker);
   const isExcused = error.reason === 'DEADLINE' && isTimeoutExcused(worker, picker, env.clock.nowMs());
-  if (REASONS[error.reason].againstPeer && !isExcused) {
-    if (picker?.isFailureCounted(worker) !== true && isNewFailure(error)) env.workers.countFailure(worker);
-  } else if (answered) worker.outlier.failures = 0;
+  const isAgainstWorker = REASONS[error.reason].againstPeer && !isExcused;
+  const isCounted = isAgainstWorker && picker?.isFailureCounted(worker) !== true && isNewFailure(error);
+  if (isCounted || isServerError(error)) env.router.loadOf(method.name)?.onFailure(worker);
+  if (isCounted) env.workers.countFailure(worker);
+  if (answered && !isAgainstWorker) worker.outlier.failures = 0;
   if (error.reason === 'DRAINING') worker.setUnready(unreadyReasonOf(error) ?? worker.unready);
+}
+
+/** Whether a handler has rejected a call with an error that does not blame the request, such as a full disk. */
+function isServerError({ reason, code }: RpcError): boolean {
+  const { arrived, againstPeer } = REASONS[reason];
+  return arrived === 'atHandler' && !againstPeer && (SERVER_FAULTS.has(code) || code === 'RESOURCE_EXHAUSTED');
 }
 
 /** A lost connection is one failure, however many calls it carried. */

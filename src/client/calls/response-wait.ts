@@ -40,12 +40,14 @@ export function responseWait({ call, mode }: Picker, worker: RemoteWorker, expla
         else wake();
       };
       // The call counts as load, or a whole burst would wait for the least loaded worker.
+      worker.countStream(1, call.method);
       worker.outstanding += 1;
       worker.callsAwaitingPing += 1;
       workers.probe(worker, onOutcome);
       return () => {
         isWaiting = false;
         worker.callsAwaitingPing -= 1;
+        worker.countStream(-1, call.method);
         worker.countEnd();
       };
     },

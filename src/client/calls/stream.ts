@@ -157,6 +157,7 @@ class StreamAttempts implements AttemptHandler {
 
   attempt(worker: RemoteWorker): void {
     this.isOpen = true;
+    worker.countStream(1, this.request.method);
     worker.countStart();
     this.decide(worker);
   }
@@ -167,11 +168,11 @@ class StreamAttempts implements AttemptHandler {
   }
 
   succeeded(worker: RemoteWorker): void {
-    if (this.close(worker)) recordSuccess(this.loop.env, worker);
+    if (this.close(worker)) recordSuccess(this.loop.env, this.request.method, worker);
   }
 
   failed(worker: RemoteWorker, error: RpcError, hasDelivered: boolean): void {
-    if (this.close(worker, error)) recordFailure(this.loop.env, worker, error, this.loop.picker);
+    if (this.close(worker, error)) recordFailure(this.loop.env, this.request.method, worker, error, this.loop.picker);
     this.next = this.newDecision();
     this.rewindInput();
     this.loop.onFailure(error, worker, !hasDelivered && this.inputs?.isResendable !== false);
@@ -196,10 +197,11 @@ class StreamAttempts implements AttemptHandler {
 
   /** Returns whether the attempt was still open. */
   private close(worker: RemoteWorker, error?: RpcError): boolean {
-    const { isOpen } = this;
-    if (isOpen) this.loop.picker.onEnd(worker, error);
+    if (!this.isOpen) return false;
     this.isOpen = false;
-    return isOpen;
+    worker.countStream(-1, this.request.method);
+    this.loop.picker.onEnd(worker, error);
+    return true;
   }
 
   private newDecision(): Promise<Decision> {

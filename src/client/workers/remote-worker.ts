@@ -1,6 +1,13 @@
 import { hashId, type NodeId } from '../../base/index.js';
 import { type Liveness, type WorkerRecord, workerWeight } from '../../registry/index.js';
-import { type NodeChannel, type NodeChannelState, readUnready } from '../../rpc/index.js';
+import {
+  hasStreamResult,
+  type MethodRef,
+  type NodeChannel,
+  type NodeChannelState,
+  readUnready,
+} from '../../rpc/index.js';
+import { OpenStreams } from '../balancing/load.js';
 import { type Evidence, type Standing, standingOf } from '../balancing/standing.js';
 import { type Candidate, USABILITY, type Usability } from '../balancing/strategy.js';
 import { newOutlierRecord, type OutlierRecord } from './outlier-detection.js';
@@ -63,6 +70,7 @@ export class RemoteWorker implements Candidate {
   /** The part of `outstanding` that is not sent until the worker has answered a ping. */
   callsAwaitingPing = 0;
   othersLoad = 0;
+  readonly streams = new OpenStreams();
   reportedLoad: number | undefined = undefined;
   weight = 1;
   capacity: number;
@@ -199,10 +207,20 @@ export class RemoteWorker implements Candidate {
     this.openChannel = undefined;
     this.isReleased = false;
     this.suspected = false;
-    this.othersLoad = 0;
+    this.forgetOthersLoad();
     this.reportedLoad = undefined;
     // Only the registry will report the recovery of a worker that is not connected.
     this.setUnready(this.unready === undefined ? undefined : readUnready(this.record));
+  }
+
+  forgetOthersLoad(): void {
+    this.othersLoad = 0;
+    this.streams.forgetOthers();
+  }
+
+  /** Must be called for a call of any kind that may be a stream, before it enters (1) or leaves (-1) `outstanding`. */
+  countStream(by: 1 | -1, { name, definition }: MethodRef): void {
+    if (hasStreamResult(definition.kind)) this.streams.count(by, name);
   }
 
   /** Counts a call that is about to be sent. One of `countAnswer` and `countEnd` must follow when it ends. */
@@ -216,10 +234,12 @@ export class RemoteWorker implements Candidate {
   countAnswer(): void {
     this.outstanding -= 1;
     this.answers += 1;
-    const { peerLoad, heardMs } = this.channel;
+    const { peerLoad, peerStreams, heardMs } = this.channel;
     this.othersLoad = Math.max(peerLoad - this.outstanding, 0);
-    const before = this.reportedLoad ?? this.othersLoad;
-    this.reportedLoad = before + REPORT_WEIGHT * (this.othersLoad - before);
+    if (peerStreams !== undefined) this.streams.update(peerStreams);
+    const othersCalls = Math.max(this.othersLoad - this.streams.others, 0);
+    const before = this.reportedLoad ?? othersCalls;
+    this.reportedLoad = before + REPORT_WEIGHT * (othersCalls - before);
     // Reuses the channel's receive timestamp. Reading the clock again would cost more than all the metrics.
     this.answeredMs = heardMs;
   }

@@ -58,7 +58,7 @@ export class WorkerProbe {
     const hasReplied = worker.answers !== this.answersSeen;
     this.answersSeen = worker.answers;
     this.loadAgeMs = hasReplied ? 0 : this.loadAgeMs + stepMs;
-    if (this.loadAgeMs > LOAD_VALID_MS) worker.othersLoad = 0;
+    if (this.loadAgeMs > LOAD_VALID_MS) worker.forgetOthersLoad();
 
     // No reply is expected without a connection, which the channel restores automatically.
     const expectsReply = !hasReplied && channel.state === 'ready' && (worker.outstanding > 0 || worker.suspected);

@@ -85,6 +85,8 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   readMs: number;
   /** Set by the owner once the connection is due for replacement. */
   isWornOut = false;
+  /** The server's open streams by method, from its STREAMS frames. */
+  private readonly peerStreams = new Map<string, number>();
   private ageTimer: Timer | undefined;
   private isOld = false;
   private hasReleasedStreams = false;
@@ -278,11 +280,11 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     return id;
   }
 
-  /** Reports and returns the load at the start of the last frame of a call with its own stream. */
+  /** Reports and returns the load at the start of the last frame of a call. */
   readLoad(bytes: Buffer, start: number, end: number): number | undefined {
     if (end - start < 2) return undefined;
     const load = bytes.readUInt16BE(start);
-    this.owner.onLoad(load);
+    this.owner.onLoad(load, this.peerStreams);
     return load;
   }
 
@@ -380,6 +382,8 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
       case FRAME.CLOCK:
         this.sendClock();
         return true;
+      case FRAME.STREAMS:
+        return this.onStreams(callId, bytes, start, end);
       default:
         // A frame type of a later version. It does not concern a call, so it is skipped.
         return true;
@@ -409,8 +413,8 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
       return this.violation('a reply on a lane for a call with a dedicated stream');
     }
     if (replyBytes(flags, bytes, start, end) > LIMITS.laneFrameBytesMax) this.owner.onLargeReply(call.method);
-    const load = bytes.readUInt16BE(start);
-    this.owner.onAnswer(load, this.readMs - call.startedMs, call.trafficClass);
+    this.readLoad(bytes, start, end);
+    this.owner.onAnswer(this.readMs - call.startedMs, call.trafficClass);
     call.onReply(flags, bytes, start + 2, end, this.options.messageBytesMax);
     if (this.calls.size === 0) this.owner.onIdle(this);
     return true;
@@ -419,11 +423,18 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   private onError(callId: number, bytes: Buffer, start: number, end: number): boolean {
     const call = this.calls.remove(callId);
     if (call === undefined) return true;
-    if (end - start >= 2 && call instanceof ClientCall) {
-      this.owner.onAnswer(bytes.readUInt16BE(start), this.readMs - call.startedMs, call.trafficClass);
+    if (call instanceof ClientCall && this.readLoad(bytes, start, end) !== undefined) {
+      this.owner.onAnswer(this.readMs - call.startedMs, call.trafficClass);
     }
     call.fail(readErrorBody(bytes, start, end, call instanceof ClientCall ? call.onHeaders : undefined));
     if (this.calls.size === 0) this.owner.onIdle(this);
+    return true;
+  }
+
+  private onStreams(methodNumber: number, bytes: Buffer, start: number, end: number): boolean {
+    if (end - start < 4) return this.violation('a truncated count of streams');
+    const method = this.ack?.methods[methodNumber];
+    if (method !== undefined) this.peerStreams.set(method, bytes.readUInt32BE(start));
     return true;
   }
 
@@ -569,9 +580,9 @@ export interface ConnectionOwner {
   /** The last call has ended. */
   onIdle(connection: ClientConnection): void;
   /** A call on a lane was answered after `latencyMs`, with a reply or an error. */
-  onAnswer(load: number, latencyMs: number, trafficClass: TrafficClass): void;
-  /** A call with its own stream was answered. */
-  onLoad(load: number): void;
+  onAnswer(latencyMs: number, trafficClass: TrafficClass): void;
+  /** An answer has reported the server's in-flight calls. `streams` has the open streams among them, by method. */
+  onLoad(load: number, streams: ReadonlyMap<string, number>): void;
   /** The reply to a call of the method was too large for a lane. */
   onLargeReply(method: string): void;
   /** Whether the next call of the method uses the bulk connection instead of a lane. */

@@ -43,6 +43,8 @@ import { StreamCalls } from './stream-calls.js';
 export class CompleteRpcChannel implements Caller {
   /** The number of in-flight calls at the peer, according to its last reply. */
   peerLoad = 0;
+  /** @internal */
+  peerStreams: ReadonlyMap<string, number> | undefined = undefined;
   /** The exponentially weighted mean latency of unary calls in milliseconds; 0 before the first answer. */
   latencyEwmaMs = 0;
   /** The latency of unary calls by traffic class. Results and errors that the peer sent both count as answers. */
@@ -311,11 +313,11 @@ export class CompleteRpcChannel implements Caller {
       onBulkSettled: () => this.admission.release(false),
       onReplaced: () => this.replacedListeners.emit(),
       onIdle: () => this.wakeWhenIdle(),
-      onLoad: (load) => {
+      onLoad: (load, streams) => {
         this.peerLoad = load;
+        this.peerStreams = streams;
       },
-      onAnswer: (load, latencyMs, trafficClass) => {
-        this.peerLoad = load;
+      onAnswer: (latencyMs, trafficClass) => {
         this.latency[trafficClass].record(latencyMs);
         const ewmaMs = this.latencyEwmaMs;
         this.latencyEwmaMs = ewmaMs === 0 ? latencyMs : ewmaMs + EWMA_WEIGHT * (latencyMs - ewmaMs);

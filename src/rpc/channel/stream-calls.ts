@@ -137,7 +137,7 @@ export class StreamCalls {
     try {
       const call = new ClientStreamCall(connections.bulkConnection(main) ?? main, method, options, deadlineMs, 'data');
       this.sendUnary(call, method, input, settle, (tookMs) => {
-        if (call.load !== undefined) connections.onAnswer(call.load, tookMs, 'data');
+        if (call.load !== undefined) connections.onAnswer(tookMs, 'data');
       });
       return true;
     } catch {

@@ -9,7 +9,8 @@ import { type CompressionPolicy, messageBytes, readPayload } from '../messages/p
 import { movedError } from '../moved.js';
 import { overloaded } from '../overload/errors.js';
 import { unreadyError } from '../unready.js';
-import { dialectOf, type Hello, isSameWorker } from '../wire/hello.js';
+import { FRAME } from '../wire/frame.js';
+import { dialectOf, type Hello, isSameWorker, STREAMS_FEATURE } from '../wire/hello.js';
 import type { Dialect } from '../wire/marks.js';
 import { type CallOrigin, type CallServer, closeForViolation } from './call-server.js';
 import type { CallKind, PeerCalls } from './call-slots.js';
@@ -43,6 +44,8 @@ export class ConnectionCalls implements MessageReceiver {
   private readonly watched = new Map<number, StoppableCall>();
   private readonly deadlines: DeadlineTimer;
   private readonly streams = { control: 0, data: 0, bulk: 0 };
+  /** The last STREAMS frames, by method number. */
+  private readonly reportedStreams = new Map<number, number>();
   private runningHandlers = 0;
   /** The slots taken by application calls. */
   private userCalls = 0;
@@ -118,6 +121,18 @@ export class ConnectionCalls implements MessageReceiver {
       this.roundTrip = { ms: this.origin.rttMs(), validUntilMs: nowMs + ROUND_TRIP_VALID_MS };
     }
     return this.roundTrip.ms;
+  }
+
+  /** Returns the load for an answer, and tells the client how the open streams within it have changed. @internal */
+  reportLoad(): number {
+    const { methods, load } = this.server;
+    for (const number of methods.streamNumbers) {
+      const { running } = (methods.find(undefined, number) as ServedMethod).handlers;
+      if (running === (this.reportedStreams.get(number) ?? 0) || this.hasEnded) continue;
+      this.reportedStreams.set(number, running);
+      if (this.supports(STREAMS_FEATURE)) this.flow?.sendFrame(FRAME.STREAMS, number, running);
+    }
+    return load;
   }
 
   /** Whether the client has advertised a feature in its hello. */

@@ -61,8 +61,8 @@ export class LargeReply implements OutgoingMessage, StoppableCall {
       this.queue.remove(this);
       this.queue.onAbandoned(this);
     } else this.stream.reset(CLOSE_CODES.CANCELLED);
-    const { server, dialect, closed } = this.calls;
-    if (!closed) this.lane.error(this.call.callId, server.load, error.asMaybeExecuted(), dialect, false);
+    const { dialect, closed } = this.calls;
+    if (!closed) this.lane.error(this.call.callId, this.calls.reportLoad(), error.asMaybeExecuted(), dialect, false);
   }
 
   private writeQueued(payload: Payload, isCompressed: boolean): void {
@@ -76,7 +76,7 @@ export class LargeReply implements OutgoingMessage, StoppableCall {
 
   private write(payload: Payload, isCompressed: boolean): void {
     const { callId, replyHeaders } = this.call;
-    const stream = this.lane.openReply(callId, this.calls.server.load, payload, isCompressed, replyHeaders);
+    const stream = this.lane.openReply(callId, this.calls.reportLoad(), payload, isCompressed, replyHeaders);
     this.stream = stream;
     const sender = new StreamSender(stream, () => {
       if (stream.out.length === 0) this.end();

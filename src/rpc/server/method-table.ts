@@ -3,7 +3,7 @@ import type { CallPeer } from '../access-policy.js';
 import { bufferLimitProblem } from '../buffer-limit.js';
 import type { MethodRef } from '../caller.js';
 import { earlierNamesOf } from '../earlier-names.js';
-import { chainServer, type ServerInterceptor } from '../interceptor.js';
+import { chainServer, hasStreamResult, type ServerInterceptor } from '../interceptor.js';
 import { HandlerTimer, MethodCalls, type MethodLatency } from '../latency.js';
 import type { CompressionPolicy } from '../messages/payload.js';
 import { expiredError } from '../overload/errors.js';
@@ -81,6 +81,8 @@ interface MethodHost extends BatchHost {
 export class MethodTable {
   /** Sorted by method number. */
   readonly names: readonly string[];
+  /** The numbers of the application's methods with a stream of replies. @internal */
+  readonly streamNumbers: readonly number[];
   private readonly byNumber: readonly ServedMethod[];
   private readonly byName: Map<string, ServedMethod>;
   /** For the permission of each name of a renamed method: those of all its names. */
@@ -125,6 +127,9 @@ export class MethodTable {
     this.byName = byName;
     this.byNumber = [...byName.values()];
     this.names = [...byName.keys()];
+    this.streamNumbers = this.byNumber.flatMap(({ isInternal, definition }, number) =>
+      !isInternal && hasStreamResult(definition.kind) ? [number] : [],
+    );
     this.addEarlierNames();
   }
 

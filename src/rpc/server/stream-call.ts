@@ -556,9 +556,10 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     call.done = true;
     this.calls.forget(call.callId, this);
     recordEnd(call, 'succeeded');
+    const load = this.calls.reportLoad();
     const mark = beginFrame(this.stream.out, FRAME.END, 0, call.callId);
     const at = this.stream.out.reserve(2);
-    this.stream.out.bytes.writeUInt16BE(this.calls.server.load, at);
+    this.stream.out.bytes.writeUInt16BE(load, at);
     this.stream.out.commit(2);
     endFrame(this.stream.out, mark);
     this.closeStream();
@@ -576,9 +577,10 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       this.abortHandler(call, error);
     }
     this.inputs?.queue.finish(error);
+    const load = this.calls.reportLoad();
     const mark = beginFrame(this.stream.out, FRAME.ERROR, 0, call?.callId ?? 0);
     const headers = this.headersSent ? undefined : call?.errorHeaders;
-    writeErrorBody(this.stream.out, this.calls.server.load, error, this.calls.dialect, headers);
+    writeErrorBody(this.stream.out, load, error, this.calls.dialect, headers);
     endFrame(this.stream.out, mark);
     this.closeStream();
   }

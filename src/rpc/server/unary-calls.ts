@@ -46,7 +46,7 @@ export class UnaryCalls {
       if (call !== undefined) calls.finish(call);
       const error = RpcError.from(thrown);
       if (error.reason === 'MESSAGE_UNDECODABLE') calls.server.counters.refusedUndecodable++;
-      lane.error(callId, calls.server.load, error, calls.dialect, calls.isIdle);
+      lane.error(callId, calls.reportLoad(), error, calls.dialect, calls.isIdle);
       return;
     }
     const backlog = backlogFor(calls, call);
@@ -204,7 +204,7 @@ export class UnaryCalls {
       (sizeBytes <= LIMITS.laneFrameBytesMax && flow.memory.hasRoomToSend(sizeBytes));
     try {
       const isSent =
-        mayUseLane && lane.reply(call.callId, calls.server.load, body, isCompressed, call.replyHeaders, calls.isIdle);
+        mayUseLane && lane.reply(call.callId, calls.reportLoad(), body, isCompressed, call.replyHeaders, calls.isIdle);
       if (!isSent) new LargeReply(calls, flow, lane, call, sizeBytes).send(body, isCompressed);
     } catch (thrown) {
       this.answerError(lane, call, outputError(thrown));
@@ -218,7 +218,7 @@ export class UnaryCalls {
     this.calls.finish(call);
     call.done = true;
     recordEnd(call, 'failed', error, call.durationMs);
-    lane.error(call.callId, this.calls.server.load, error, this.calls.dialect, this.calls.isIdle, call.errorHeaders);
+    lane.error(call.callId, this.calls.reportLoad(), error, this.calls.dialect, this.calls.isIdle, call.errorHeaders);
   }
 
   /** Ends a call that was cancelled or has timed out. It is answered immediately, and its handler is notified. */
@@ -228,7 +228,7 @@ export class UnaryCalls {
     if (call.done) return;
     call.abort(error);
     recordEnd(call, 'stopped', error);
-    if (!this.calls.closed) lane.error(call.callId, this.calls.server.load, error, this.calls.dialect, false);
+    if (!this.calls.closed) lane.error(call.callId, this.calls.reportLoad(), error, this.calls.dialect, false);
   }
 }
 

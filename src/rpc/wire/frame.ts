@@ -39,6 +39,8 @@ export const FRAME = {
   WINDOW: 0x08,
   /** The client has replaced this outdated connection, so the server ends the streams that their callers reopen. */
   RETIRED: 0x09,
+  /** How many streams of the method with this number are open at the server. Sent to clients with the feature `streams`. */
+  STREAMS: 0x0a,
   REQUEST: 0x10,
   REPLY: 0x11,
   ERROR: 0x12,

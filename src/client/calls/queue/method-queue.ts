@@ -174,6 +174,7 @@ export class MethodQueue {
       }
       const { requested } = entry.subqueue;
       if (requested.has(worker)) requested.set(worker, Math.max(0, (requested.get(worker) as number) - 1));
+      if (entry.subqueue.isBacklog) this.route(undefined).load.age(1 / Math.max(requested.size, 1));
       const { group } = entry.subqueue.listOf(entry);
       group.onStart(entry.call, nowMs);
       entry.subqueue.markServed(entry, worker);
@@ -410,7 +411,7 @@ export class MethodQueue {
     let isProbe = false;
     for (const subqueue of this.subqueues.openTo(worker)) {
       const requested = first !== undefined && subqueue.accepts(worker) ? (subqueue.requested.get(worker) ?? 0) : 0;
-      count += Math.min(requested, subqueue.size);
+      if (requested > 0) count += Math.min(requested, subqueue.size, this.slotsMaxOf(worker, subqueue));
       isProbe ||= requested > 0 && requested !== ALL;
     }
     // No event reports that the uploads have left their queue, and no longer limit the request.
@@ -426,6 +427,16 @@ export class MethodQueue {
     };
     if (count > 0 && this.keys.keyedCalls > 0) this.addKeys(request, worker);
     this.deps.streamTo(worker).request(request);
+  }
+
+  /** A failing worker always has a free slot, and would empty the queue. It gets one call at a time, or none. */
+  private slotsMaxOf(worker: RemoteWorker, subqueue: Subqueue): number {
+    const { load } = this.route(undefined);
+    if (load.healthOf(worker) === 1) return ALL;
+    if (!this.subqueues.hasWorker(subqueue, (other) => load.healthOf(other) > load.healthOf(worker))) return ALL;
+    // No event reports that its failures have aged.
+    this.hasAdvanced = true;
+    return Math.ceil(load.healthOf(worker));
   }
 
   private keyRequests(worker: RemoteWorker, count: number): KeyRequest[] {
@@ -489,6 +500,7 @@ export class MethodQueue {
     const isStranded = (subqueue: Subqueue): boolean =>
       (subqueue.pinned !== undefined || subqueue.avoided.length > 0) && !this.subqueues.hasWorker(subqueue);
     this.timer = this.setTimer();
+    this.route(undefined).load.age(intervalMs / ROUND_MS);
     if (this.isOutdated || subqueues.some(isStranded)) this.reassign();
     for (const subqueue of this.subqueues.values()) {
       this.deps.router.reportShortage(this.subqueues.routeOf(subqueue));
@@ -545,3 +557,5 @@ const KEYS_AHEAD = 16;
 /** How many more workers are asked for each one that is at capacity. */
 const PROBES_PER_FULL = 2;
 const UPDATE_MS = 20;
+/** Waiting this long ages failures as much as a call to each worker does, because the healthy workers may stay busy. */
+const ROUND_MS = 250;

@@ -119,10 +119,10 @@ export class Subqueues {
     return workers.filter((worker) => subqueue.accepts(worker));
   }
 
-  /** Whether any worker may serve these calls. */
-  hasWorker(subqueue: Subqueue): boolean {
-    if (subqueue.pinned !== undefined) return this.sourcesOf(subqueue).length > 0;
-    return this.routeOf(subqueue).workers.some((worker) => subqueue.accepts(worker));
+  /** Whether any worker that passes `test` may serve these calls. */
+  hasWorker(subqueue: Subqueue, test: (worker: RemoteWorker) => boolean = () => true): boolean {
+    const workers = subqueue.pinned === undefined ? this.routeOf(subqueue).workers : this.sourcesOf(subqueue);
+    return workers.some((worker) => subqueue.accepts(worker) && test(worker));
   }
 }
 

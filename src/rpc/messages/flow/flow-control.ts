@@ -109,7 +109,8 @@ export class FlowControl {
     });
   }
 
-  private readonly sendFrame = (type: number, callId: number, amount?: number): void => {
+  /** Sends a frame on the control lane whose body is empty or one number. */
+  readonly sendFrame = (type: number, callId: number, amount?: number): void => {
     const { out } = this.lane;
     const mark = beginFrame(out, type, 0, callId);
     if (amount !== undefined) {

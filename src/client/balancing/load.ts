@@ -1,0 +1,125 @@
+/** The definition of a worker's load, for the built-in strategies and the queue. */
+import { Tally } from '../../base/index.js';
+
+/** The figures of a `Candidate` from which its load follows. */
+interface LoadFigures {
+  readonly outstanding: number;
+  readonly slotsToRequest?: number;
+  readonly othersLoad: number;
+  readonly streams?: OpenStreams;
+  readonly weight: number;
+}
+
+/** The streams of replies that are open at one worker. They are part of its `outstanding` and `othersLoad`. */
+export class OpenStreams {
+  own = 0;
+  others = 0;
+  private readonly ownByMethod = new Tally();
+  private readonly othersByMethod = new Map<string, number>();
+
+  of(method: string): number {
+    return this.ownByMethod.of(method) + (this.othersByMethod.get(method) ?? 0);
+  }
+
+  /** Counts a stream of this client that begins (1) or ends (-1). */
+  count(by: 1 | -1, method: string): void {
+    this.own += by;
+    this.ownByMethod.add(method, by);
+  }
+
+  /** @param reported the streams of all clients by method, as the worker has reported them */
+  update(reported: ReadonlyMap<string, number>): void {
+    this.others = 0;
+    for (const [method, count] of reported) {
+      const others = Math.max(count - this.ownByMethod.of(method), 0);
+      this.othersByMethod.set(method, others);
+      this.others += others;
+    }
+  }
+
+  forgetOthers(): void {
+    this.others = 0;
+    this.othersByMethod.clear();
+  }
+}
+
+/**
+ * The load of the workers for the calls of one method.
+ *
+ * A worker that fails calls immediately has none in flight, and would attract all of them ("Site Reliability Engineering",
+ * chapter 20). So its load is divided by its health, which falls when it fails this method more often than the others do.
+ * Failures age with the calls that are placed, not with time: calls may be minutes apart, and then take an hour.
+ */
+export class MethodLoad {
+  /** Whether the method has a stream of replies. */
+  isStream = false;
+  private readonly method: string;
+  /** A moving average of each worker's outcomes, from 0 (successes) to 1 (failures). Negligible ones are removed. */
+  private readonly failureRates = new Map<LoadFigures, number>();
+  /** The failure rate of the workers that complete calls, which is therefore no single worker's fault. */
+  private commonRate = 0;
+
+  constructor(method: string) {
+    this.method = method;
+  }
+
+  /** The calls like the new one, including itself, per unit of weight and health. Other calls only break ties. */
+  of(worker: LoadFigures): number {
+    const alike = this.callsAlike(worker);
+    const rest = Math.max(worker.outstanding + worker.othersLoad - alike, 0);
+    const calls = alike + (worker.slotsToRequest ?? 0) + 1 + rest / (rest + 1);
+    return calls / (worker.weight * Math.max(this.healthOf(worker), HEALTH_MIN));
+  }
+
+  /**
+   * The in-flight calls with which a new one is compared. An open stream may be an idle feed or a transcode, and only its
+   * method tells which. So a stream is compared with those of its method, and any other call with all that are no streams.
+   */
+  callsAlike({ outstanding, othersLoad, streams }: LoadFigures): number {
+    if (streams === undefined) return outstanding + othersLoad;
+    if (this.isStream) return streams.of(this.method);
+    return outstanding - streams.own + Math.max(othersLoad - streams.others, 0);
+  }
+
+  /** From 1 for a worker whose failures may be chance, down to 0 for one that should get no call if another can take it. */
+  healthOf(worker: LoadFigures): number {
+    if (this.failureRates.size === 0) return 1;
+    const ownRate = ((this.failureRates.get(worker) ?? 0) - this.commonRate) / (1 - this.commonRate);
+    return Math.min(Math.max(2 - ownRate / CHANCE_RATE, 0), 1);
+  }
+
+  onSuccess(worker: LoadFigures): void {
+    const rate = this.failureRates.get(worker) ?? 0;
+    this.commonRate += COMMON_WEIGHT * (rate - this.commonRate);
+    if (rate > 0) this.failureRates.set(worker, rate - this.outcomeWeight * rate);
+  }
+
+  /** Counts a failure that is the worker's fault. */
+  onFailure(worker: LoadFigures): void {
+    const rate = this.failureRates.get(worker) ?? 0;
+    this.failureRates.set(worker, rate + this.outcomeWeight * (1 - rate));
+  }
+
+  /** Lets the failures fade, so that their workers are tried again. In one round, each worker could have got one call. */
+  age(rounds: number): void {
+    if (this.failureRates.size === 0) return;
+    const factor = Math.exp(-rounds / MEMORY_ROUNDS);
+    for (const [worker, rate] of this.failureRates) {
+      if (rate > NEGLIGIBLE_RATE) this.failureRates.set(worker, rate * factor);
+      else this.failureRates.delete(worker);
+    }
+  }
+
+  /** The weight of the latest outcome in a failure rate. The more common failures are, the less one of them means. */
+  private get outcomeWeight(): number {
+    return (1 - this.commonRate) ** 2 / 4;
+  }
+}
+
+const COMMON_WEIGHT = 1 / 32;
+/** A worker's health falls when it fails this share of the calls that others would complete, and is 0 at twice that. */
+const CHANCE_RATE = 0.3;
+const NEGLIGIBLE_RATE = 0.01;
+const MEMORY_ROUNDS = 48;
+/** If all workers fail, their in-flight calls still decide. */
+const HEALTH_MIN = 1e-6;
