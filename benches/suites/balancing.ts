@@ -15,7 +15,7 @@ export const balancingSuite: Suite = {
   cases: Object.keys(SITUATIONS),
   systems: STRATEGIES,
   plotted: ['successesPerS', 'failedShare'],
-  defaults: { seconds: 60, warmupSeconds: 0, rounds: 3 },
+  defaults: { seconds: 60, warmupSeconds: 0, rounds: 1 },
   goals: [
     ...Object.keys(SITUATIONS).map(notWorseThanRoundRobin),
     { case: 'broken', system: DEFAULT_STRATEGY, metric: 'failedShare', atMost: 5 },

@@ -34,18 +34,18 @@ export function recordFailure(
   // One overloaded actor says nothing about its worker.
   if (isShed(error) && !error.maybeExecuted && picker?.mode !== 'owner') env.workers.markOverloaded(worker);
   const isExcused = error.reason === 'DEADLINE' && isTimeoutExcused(worker, picker, env.clock.nowMs());
-  const isAgainstWorker = REASONS[error.reason].againstPeer && !isExcused;
-  const isCounted = isAgainstWorker && picker?.isFailureCounted(worker) !== true && isNewFailure(error);
-  if (isCounted || isServerError(error)) env.router.loadOf(method.name)?.onFailure(worker);
-  if (isCounted) env.workers.countFailure(worker);
-  if (answered && !isAgainstWorker) worker.outlier.failures = 0;
+  if (REASONS[error.reason].againstPeer && !isExcused) {
+    if (picker?.isFailureCounted(worker) !== true && isNewFailure(error)) env.workers.countFailure(worker, method.name);
+  } else if (answered) {
+    worker.outlier.failures = 0;
+    if (isServerError(error)) env.router.loadOf(method.name)?.onFailure(worker);
+  }
   if (error.reason === 'DRAINING') worker.setUnready(unreadyReasonOf(error) ?? worker.unready);
 }
 
 /** Whether a handler has rejected a call with an error that does not blame the request, such as a full disk. */
 function isServerError({ reason, code }: RpcError): boolean {
-  const { arrived, againstPeer } = REASONS[reason];
-  return arrived === 'atHandler' && !againstPeer && (SERVER_FAULTS.has(code) || code === 'RESOURCE_EXHAUSTED');
+  return REASONS[reason].arrived === 'atHandler' && (SERVER_FAULTS.has(code) || code === 'RESOURCE_EXHAUSTED');
 }
 
 /** A lost connection is one failure, however many calls it carried. */

@@ -51,6 +51,11 @@ export class OutlierDetector {
     return true;
   }
 
+  /** Whether the next failure of `worker` continues a series that is on its way to an ejection. @internal */
+  isInSeries({ failures }: OutlierRecord): boolean {
+    return failures > 0 && failures < this.options.consecutiveFailures;
+  }
+
   /**
    * Readmits `worker` if its ejection has ended, and returns whether it did. Lowers `ejections` while it stays healthy.
    */

@@ -155,8 +155,10 @@ export class WorkerSet {
   }
 
   /** Counts a failure that is the worker's fault, and ejects the worker after too many in a row. */
-  countFailure(worker: RemoteWorker): void {
-    const { outliers, clock, logger } = this.deps;
+  countFailure(worker: RemoteWorker, method: string): void {
+    const { outliers, router, clock, logger } = this.deps;
+    // A series counts as load only once. Otherwise the worker would get too few calls to be ejected and reported.
+    if (!outliers.isInSeries(worker.outlier)) router.loadOf(method)?.onFailure(worker);
     if (worker.retired || !outliers.countFailure(worker.outlier, this.countInUse(), clock.nowMs())) return;
     worker.refreshStanding();
     this.readmitIfNoneHealthy();

@@ -101,11 +101,17 @@ describe('the load of a worker that fails calls immediately', () => {
     });
   }
 
-  it('counts an exception when ejection is disabled', async () => {
+  it('counts an exception when ejection is disabled, or prevented by the successes of another method', async () => {
     const pool = await Pool.start(...FOUR);
-    const app = await pool.connect({ outlier: { consecutiveFailures: 0 } });
     pool.errorOf = onlyAt('a1', new Error('no such file'));
-    expect((await pool.shares(400, 8, () => app.query(20)))('a1')).to.be.below(0.05);
+    const neverEjecting = await pool.connect({ outlier: { consecutiveFailures: 0 } });
+    expect((await pool.shares(400, 8, () => neverEjecting.query(20)))('a1')).to.be.below(0.05);
+    const app = await pool.connect();
+    const call = async () => {
+      await app.version(0, { filter: 'id=a1' });
+      await app.query(20);
+    };
+    expect((await pool.shares(400, 8, call))('a1')).to.be.below(0.05);
   });
 
   it('counts when the calls are seconds apart, and none has ended yet', async () => {
