@@ -1,5 +1,6 @@
 export { type ClusterConfig, isMember, type RaftMember } from './core/membership/cluster-config.js';
 export type { MemberChange } from './core/membership/conf-change.js';
+export { failuresSurvived } from './core/membership/quorum.js';
 export type { RaftStatus } from './core/status.js';
 export type { GroupDurations, RaftGroupStatus } from './group/counters.js';
 export type { GroupInbox, RaftNetwork } from './group/network.js';

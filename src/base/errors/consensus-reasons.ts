@@ -45,7 +45,7 @@ export const CONSENSUS_REASONS = {
   MEMBERSHIP_INVALID: {
     code: 'INVALID_ARGUMENT',
     ...FINAL_REJECTION,
-    meaning: 'a member is unknown, listed twice or has the wrong role, or no voter would remain',
+    meaning: 'a member is unknown, listed twice or has the wrong role, or no majority of running voters would remain',
     remedy: 'check the members with `flotilla status`',
   },
   MEMBER_NOT_CAUGHT_UP: {

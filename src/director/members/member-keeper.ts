@@ -1,6 +1,6 @@
 import type { Clock, Logger, NodeId } from '../../base/index.js';
 import type { RaftSettings } from '../../config/index.js';
-import type { MemberChange, MemberId, RaftGroup } from '../../raft/index.js';
+import { failuresSurvived, type MemberChange, type MemberId, type RaftGroup } from '../../raft/index.js';
 import type { DirectorDirectory } from '../../registry/index.js';
 import type { NamedGroup } from '../groups/director-groups.js';
 import { RecurringTask } from '../recurring-task.js';
@@ -123,11 +123,6 @@ export function nextChange(members: readonly SeenMember[], targets: MembershipTa
   const promote = { type: 'promote', id: spare.id } as const;
   if (gone === undefined) return { changes: [promote], promoted: spare.node, demoted: undefined };
   return { changes: [promote, { type: 'demote', id: gone.id }], promoted: spare.node, demoted: gone.node };
-}
-
-/** How many of the running voters may fail before the group loses its quorum. Negative if it has already lost it. */
-export function failuresSurvived(voters: readonly SeenMember[], runs: (voter: SeenMember) => boolean): number {
-  return voters.filter(runs).length - (Math.floor(voters.length / 2) + 1);
 }
 
 const CHECK_MS = 2_000;

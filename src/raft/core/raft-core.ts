@@ -13,17 +13,18 @@ import { onNodeChange } from './leadership/quiescence.js';
 import { cancelTransfer, type TransferRejection, transferLeadership } from './leadership/transfer.js';
 import { wake, wakeIfHeartbeatsExpected } from './leadership/wake.js';
 import { restoreLog } from './log/restore.js';
+import type { ClusterConfig } from './membership/cluster-config.js';
 import type { ConfigRejection, MemberChange } from './membership/conf-change.js';
 import { encodeConfig } from './membership/config-codec.js';
-import { proposeChange } from './membership/membership.js';
+import { planChange, proposeChange } from './membership/membership.js';
 import type { MessageNow, RaftMessage, ReadId, ReadMode } from './message.js';
 import { traitsOf } from './message-traits.js';
 import { RaftNode } from './node.js';
 import type { RaftOptions } from './options.js';
 import { type ProposalRejection, type ProposalResult, propose } from './proposal.js';
-import { requestRead } from './read-index.js';
+import { confirmRounds, requestRead } from './read-index.js';
 import { advanceCommit } from './replication/commit.js';
-import { sendSpaceLevel } from './replication/heartbeat.js';
+import { broadcastHeartbeat, sendSpaceLevel } from './replication/heartbeat.js';
 import { sharedIndex } from './replication/snapshot.js';
 import { SAFETY_RULES, type SafetyRules } from './safety-rules.js';
 import { type RaftStatus, statusOf } from './status.js';
@@ -55,10 +56,10 @@ export interface RaftCoreParts {
  * A. Events, which the caller reports as they happen: `step` (a message arrived), `tick` (time has passed), `resumed`,
  *    `persisted`, `applied`, `snapshotSaved`, `snapshotSent` and the calls that begin with `report`.
  * B. Commands, which the caller may give at any time: `propose`, `proposeConfig`, `readIndex`, `transferLeadership`,
- *    `cancelTransfer`, `campaign` and `compact`.
+ *    `cancelTransfer`, `probe`, `campaign` and `compact`.
  * C. `drain`, which returns the effects that the caller has to execute, and `drainMessages` for a part of them.
- * D. Queries, which change nothing: `nextDeadlineMs`, `snapshotMeta`, `spaceLevel`, `commitIndex`, `mayHaveEffects` and
- *    `status`.
+ * D. Queries, which change nothing: `nextDeadlineMs`, `snapshotMeta`, `spaceLevel`, `commitIndex`, `mayHaveEffects`,
+ *    `planConfig` and `status`.
  *
  * Make any number of calls of kinds A and B, for example for all messages that have arrived together. Then call
  * `drain()` once and execute its effects ({@link Effects} says which may start immediately and which wait for the
@@ -251,6 +252,23 @@ export class RaftCore {
   }
 
   /**
+   * Sends heartbeats now, if this member leads. Returns a function that tells whether a member has answered these or later
+   * ones, which proves that it was running after this call. The time of its last answer cannot prove that, because it is reset
+   * by an election and by the end of quiescence.
+   */
+  probe(nowMs: number): (member: MemberId) => boolean {
+    const { node } = this;
+    const { leadership } = node;
+    this.advance(nowMs);
+    if (leadership === undefined) return () => false;
+    wake(node);
+    broadcastHeartbeat(node, leadership);
+    confirmRounds(node, leadership); // in a group of one, the leader is the quorum
+    const round = leadership.rounds.current;
+    return (id) => id === node.id || (leadership.peers.get(id)?.ackedRound ?? 0) >= round;
+  }
+
+  /**
    * Asks up to which index a state machine must have applied the log before a read may use it, so that the read sees
    * every write acknowledged before this call. Works on every member. The answer is a {@link ReadState} with the
    * returned id. It never comes when messages are lost, so the caller needs a timeout.
@@ -343,6 +361,11 @@ export class RaftCore {
     if (index > log.applied || term === undefined) return undefined;
     const { config } = configs.at(index);
     return config.voters.length === 0 ? undefined : { index, term, config: encodeConfig(config) };
+  }
+
+  /** The joint configuration that `proposeConfig` would append now, or why it would reject the changes. */
+  planConfig(changes: readonly MemberChange[]): ClusterConfig | ProposalRejection | ConfigRejection {
+    return planChange(this.node, changes);
   }
 
   /** The disk space that the group has for new entries, as its leader knows it. Only meaningful at the leader. */

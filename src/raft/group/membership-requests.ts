@@ -161,7 +161,7 @@ interface PendingTransfer extends Settle<void> {
   readonly deadlineMs: number;
 }
 
-function configError(reason: ProposalRejection | ConfigRejection): RpcError {
+export function configError(reason: ProposalRejection | ConfigRejection): RpcError {
   switch (reason) {
     case 'PROPOSAL_NOT_LEADER':
     case 'PROPOSAL_REMOVED':

@@ -33,6 +33,7 @@ import { LeadershipTracker } from './leadership-tracker.js';
 import type { GroupInbox, HandoverNote } from './network.js';
 import type { RaftGroupParts } from './parts.js';
 import { CommandRouter } from './proposals/command-router.js';
+import { requireRunningMajority, type VoterRisk } from './running-majority.js';
 
 /**
  * One member of one Raft group: the core with its disk, network, timers and state machine.
@@ -190,7 +191,7 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
 
   /**
    * Changes the members of the group. Works at the leader only. Resolves when the final configuration is committed and
-   * applied on this member.
+   * applied on this member. A change that would leave no majority of running voters is rejected.
    *
    * @param timeoutMs default `proposeTimeoutMs`
    * @returns `index`, which is the id of the member that the change added, if it added one
@@ -202,7 +203,14 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
     const engine = this.running();
     // A change is small, and may remove the director whose disk is full.
     if (engine.core.spaceLevel() === SPACE_LEVEL.NONE) throw engine.diskFull();
-    return engine.membership.change(changes, this.deadline(timeoutMs));
+    const deadlineMs = this.deadline(timeoutMs);
+    if (changes.some(({ type }) => type !== 'addLearner')) await this.checkMajority({ changes }, timeoutMs);
+    return this.running().membership.change(changes, deadlineMs);
+  }
+
+  /** Changes nothing, and works at the leader only. See {@link requireRunningMajority}. */
+  async checkMajority(risk: VoterRisk, timeoutMs = this.parts.options.proposeTimeoutMs): Promise<void> {
+    await requireRunningMajority(this.running(), this.parts.clock, risk, timeoutMs);
   }
 
   /**
@@ -219,6 +227,10 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
     const member = engine.members.voterOn(to);
     if (member === undefined)
       throw RpcError.of('MEMBERSHIP_INVALID', `director ${to} is not a voter; promote it first`);
+    // Writes wait during a transfer, so a caller that retries one to a stopped director would block them all the time.
+    const activeMs = this.status().peers.find(({ id }) => id === member)?.activeMs ?? 0;
+    if (engine.nowMs() - activeMs >= engine.options.raft.electionTimeoutMs)
+      throw RpcError.of('MEMBERSHIP_BUSY', `director ${to} does not answer: start it, or choose another voter`);
     await engine.membership.transfer(member, this.deadline(timeoutMs), `${askedBy} requested it`);
   }
 

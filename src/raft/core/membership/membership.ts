@@ -8,7 +8,7 @@ import type { ProposalRejection, ProposalResult } from '../proposal.js';
 import { FollowerProgress } from '../replication/progress.js';
 import { sendAppends } from '../replication/send-appends.js';
 import { becomeFollower, reportConfigChange } from '../transitions.js';
-import { isJoint, isMember, isVoter } from './cluster-config.js';
+import { type ClusterConfig, isJoint, isMember, isVoter } from './cluster-config.js';
 import { type ConfigRejection, enterJoint, leaveJoint, type MemberChange } from './conf-change.js';
 import { encodeConfig } from './config-codec.js';
 
@@ -23,13 +23,19 @@ export function proposeChange(
   const { leadership } = node;
   if (leadership === undefined) return { isAccepted: false, reason: 'PROPOSAL_NOT_LEADER' };
   wake(node);
-  const rejection = rejectionOf(node, leadership, changes);
-  if (rejection !== undefined) return { isAccepted: false, reason: rejection };
-  const joint = enterJoint(node.config, changes, logIndex(node.log.lastIndex + 1));
+  const joint = planChange(node, changes);
   if (typeof joint === 'string') return { isAccepted: false, reason: joint };
   const index = appendAsLeader(node, leadership, 'config', encodeConfig(joint));
   configAppended(node, leadership);
   return { isAccepted: true, index, term: node.term };
+}
+
+/** The joint configuration that {@link proposeChange} would append now, or why it would reject the changes. */
+export function planChange(
+  node: RaftNode,
+  changes: readonly MemberChange[],
+): ClusterConfig | ProposalRejection | ConfigRejection {
+  return rejectionOf(node, changes) ?? enterJoint(node.config, changes, logIndex(node.log.lastIndex + 1));
 }
 
 /**
@@ -73,11 +79,9 @@ function configAppended(node: RaftNode, leadership: Leadership): void {
   if (transfer !== undefined && !isVoter(node.config, transfer.to)) abortTransfer(node, leadership);
 }
 
-function rejectionOf(
-  node: RaftNode,
-  leadership: Leadership,
-  changes: readonly MemberChange[],
-): ProposalRejection | undefined {
+function rejectionOf(node: RaftNode, changes: readonly MemberChange[]): ProposalRejection | undefined {
+  const { leadership } = node;
+  if (leadership === undefined) return 'PROPOSAL_NOT_LEADER';
   if (leadership.transfer !== undefined) return 'PROPOSAL_TRANSFERRING';
   if (!isMember(node.config, node.id)) return 'PROPOSAL_REMOVED';
   const { index, config } = node.configs.latest;

@@ -32,6 +32,11 @@ export function majorityValue(ids: readonly MemberId[], reachedBy: (id: MemberId
   return values[ids.length >> 1] as number;
 }
 
+/** How many of the running voters may fail before the group loses its quorum. Negative if it has already lost it. */
+export function failuresSurvived<Voter>(voters: readonly Voter[], runs: (voter: Voter) => boolean): number {
+  return voters.filter(runs).length - (Math.floor(voters.length / 2) + 1);
+}
+
 /** Whether the votes so far decide an election. It cannot be won without voters. */
 export function tally(electorate: Electorate, votes: ReadonlyMap<MemberId, boolean>): VoteResult {
   const incoming = majorityVote(electorate.voters, votes);

@@ -5917,7 +5917,7 @@ const RPC_REASONS: {
         readonly retryable: false;
         readonly passing: 'no';
         readonly code: 'INVALID_ARGUMENT';
-        readonly meaning: 'a member is unknown, listed twice or has the wrong role, or no voter would remain';
+        readonly meaning: 'a member is unknown, listed twice or has the wrong role, or no majority of running voters would remain';
         readonly remedy: 'check the members with `flotilla status`';
     };
     readonly MEMBER_NOT_CAUGHT_UP: {
@@ -6298,7 +6298,7 @@ const RPC_REASONS: {
         readonly againstPeer: false;
         readonly passing: 'no';
         readonly meaning: 'a message exceeds messageBytesMax or has too many values';
-        readonly remedy: 'stream it in parts, or raise `rpc.messageBytesMax` on both sides';
+        readonly remedy: 'stream it in parts; if it has too many bytes, you can raise `rpc.messageBytesMax` on both sides';
     };
     readonly MESSAGE_UNDECODABLE: {
         readonly code: 'INVALID_ARGUMENT';
@@ -7130,7 +7130,6 @@ interface StatusesOptions extends AskOptions {
 
 interface StoppableCall {
     readonly deadlineMs: number;
-    readonly isResumable?: boolean;
     stop(error: RpcError): void;
     readonly streamPermission?: string | undefined;
 }

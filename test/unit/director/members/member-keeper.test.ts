@@ -1,8 +1,9 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { type NodeId, nodeId } from '../../../../src/base/index.js';
-import { failuresSurvived, nextChange, type SeenMember } from '../../../../src/director/members/member-keeper.js';
+import { nextChange, type SeenMember } from '../../../../src/director/members/member-keeper.js';
 import type { MemberId } from '../../../../src/raft/index.js';
+import { failuresSurvived } from '../../../../src/raft/index.js';
 
 const WISHES = { voters: 0, replaceAfterMs: 60_000, silenceMsMax: 1_000 };
 

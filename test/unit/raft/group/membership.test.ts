@@ -1,11 +1,13 @@
 import { expect } from 'chai';
 import { type NodeId, nodeId } from '../../../../src/base/index.js';
+import { parseOptions } from '../../../../src/config/index.js';
 import type { MemberChange, MemberId } from '../../../../src/raft/index.js';
 import { DiskStores } from '../../../support/disk-stores.js';
 import { bytes, GroupCluster, type GroupNode, reasonOf, text } from '../../../support/group-cluster.js';
 import type { ListMachine } from '../../../support/list-machine.js';
 
 const d4 = nodeId('d4');
+const ELECTION_TIMEOUT_MS = parseOptions({}).raft.electionTimeoutMs;
 
 describe('raft/group: membership', () => {
   it('a director that is added learns everything, is promoted when it has caught up, and then votes', async () => {
@@ -159,6 +161,57 @@ describe('raft/group: membership', () => {
     for (const other of cluster.others(leader)) cluster.network.isolate(other.node);
     const change = leader.group.changeMembers([{ type: 'addLearner', node: d4 }], 100);
     expect(await cluster.run(reasonOf(change))).to.equal('PROPOSAL_UNKNOWN');
+  });
+
+  for (const type of ['remove', 'demote'] as const) {
+    it(`a change that would leave no running majority is rejected, however recent the failure: ${type}`, async () => {
+      const { cluster, leader } = await bootstrapped();
+      const [running, down] = cluster.others(leader) as [GroupNode<ListMachine>, GroupNode<ListMachine>];
+      const { lastIndex } = leader.group.status();
+      cluster.kill(down);
+      for (const { member } of [running, leader]) {
+        const error = await cluster.run(leader.group.changeMembers([{ type, id: member }]).catch((thrown) => thrown));
+        expect(error.reason).to.equal('MEMBERSHIP_INVALID');
+        expect(error.message).to.include(`no answer from ${down.node}:`).and.include(`member remove ${down.node}`);
+      }
+      expect(leader.group.status().lastIndex).to.equal(lastIndex);
+      await cluster.run(leader.group.changeMembers([{ type, id: down.member }]));
+      expect(text(await cluster.run(leader.group.propose(bytes('a'))))).to.equal('1');
+    });
+  }
+
+  it('a learner that has just died is not promoted if the group would need its vote', async () => {
+    const cluster = await GroupCluster.start({ size: 1 });
+    const leader = await cluster.leader();
+    const added = await addLearner(cluster, leader, d4);
+    await cluster.until(() => leader.group.status().peers[0]?.isCaughtUp === true, 'it has caught up');
+    cluster.kill(added);
+    const promotion = leader.group.changeMembers([{ type: 'promote', id: added.member }]);
+    expect(await cluster.run(reasonOf(promotion))).to.equal('MEMBER_NOT_CAUGHT_UP');
+    expect(text(await cluster.run(leader.group.propose(bytes('a'))))).to.equal('1');
+  });
+
+  it('a removal waits for a voter that has been silent for long and answers late, while writes continue', async () => {
+    const { cluster, leader } = await bootstrapped();
+    const [leaving, late] = cluster.others(leader) as [GroupNode<ListMachine>, GroupNode<ListMachine>];
+    cluster.network.isolate(late.node);
+    await cluster.clock.advance(20_000);
+    const removal = leader.group.changeMembers([{ type: 'remove', id: leaving.member }]);
+    await cluster.clock.advance(2 * ELECTION_TIMEOUT_MS);
+    await cluster.run(leader.group.propose(bytes('a')));
+    cluster.network.heal();
+    await cluster.run(removal);
+    expect(leader.group.status().config.voters).to.have.members([leader.member, late.member]);
+  });
+
+  it('a transfer to a member that has long been silent does not block writes', async () => {
+    const { cluster, leader } = await bootstrapped();
+    const [down] = cluster.others(leader) as [GroupNode<ListMachine>];
+    cluster.kill(down);
+    await cluster.clock.advance(2 * ELECTION_TIMEOUT_MS);
+    const transfer = reasonOf(leader.group.transferLeadership(down.node));
+    await cluster.run(leader.group.propose(bytes('a'), { timeoutMs: ELECTION_TIMEOUT_MS / 2 }));
+    expect(await cluster.run(transfer)).to.equal('MEMBERSHIP_BUSY');
   });
 
   it('a transfer resolves when the other one leads, and commands proposed meanwhile are executed by it', async () => {
