@@ -356,7 +356,14 @@ export class ClusterRuntime {
         watchers,
         ending,
       }),
-      access: implementAccess({ records: this.access, contact: this.contact, ticketKeys, clock, ending }),
+      access: implementAccess({
+        records: this.access,
+        contact: this.contact,
+        ticketKeys,
+        checkDenial: (fingerprint, timeoutMs) => this.checkDenial(fingerprint, timeoutMs),
+        clock,
+        ending,
+      }),
       metadata: implementMetadata({
         store: this.metadata,
         guard: this.guard,
@@ -503,6 +510,15 @@ export class ClusterRuntime {
       clock: runtime.clock,
       logger: runtime.logger,
     });
+  }
+
+  /** Only a running director matters. Its newest connection shows the certificate that it uses. */
+  private async checkDenial(fingerprint: string, timeoutMs: number): Promise<void> {
+    const { endpoint, clock } = this.deps.runtime;
+    const identities = [endpoint.identity, ...[...endpoint.connections()].map(({ peer }) => peer)];
+    const directors = new Map(identities.flatMap((each) => (each?.role === 'director' ? [[each.id, each]] : [])));
+    const holder = [...directors.values()].find((each) => each.fingerprint === fingerprint);
+    if (holder !== undefined) await this.membership.checkDisconnect(holder.id, clock.nowMs() + timeoutMs);
   }
 
   private makeJoiningGroups(): JoiningGroups {

@@ -45,7 +45,7 @@ export function implementDirector(deps: DirectorHandlersDependencies): Implement
       authorizeAdministrator(context);
       const askedBy = context.peer.role === 'director' ? request.askedBy : context.peer.id;
       const timeoutMs = context.remainingMs() ?? CHANGE_TIMEOUT_MS;
-      return await changeMembers(cluster(), { ...request, askedBy }, timeoutMs, deps);
+      return await changeMembers(cluster(), { ...request, askedBy }, timeoutMs, deps, context.signal);
     },
     rotateGossipKeys: async (_request, context) => {
       authorizeAdministrator(context);
@@ -97,8 +97,13 @@ export async function changeMembers(
   request: MembershipRequest,
   timeoutMs: number,
   { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
+  signal?: AbortSignal,
 ): Promise<MembershipReply> {
   const deadlineMs = clock.nowMs() + timeoutMs;
+  const address = request.address === undefined ? undefined : parseAddress(request.address);
+  await membership.check(request, deadlineMs);
+  // If this director was paused, the caller may have asked another one meanwhile, and received a rejection.
+  signal?.throwIfAborted();
   // These preparatory steps are idempotent, so they can be retried.
   if (request.action === 'add') await retryTransient(clock, deadlineMs, () => admission.claimForFounders());
   // No group may be bootstrapped with a director that is about to leave, because it would be a voter that never
@@ -106,8 +111,12 @@ export async function changeMembers(
   if (isLeaving(request)) {
     await retryTransient(clock, deadlineMs, () => groupRecords.withdraw(request.node, () => true));
   }
-  if (request.address !== undefined) addresses.learn(request.node, parseAddress(request.address));
   const reply = await membership.change(request, deadlineMs - clock.nowMs());
+  if (address !== undefined) {
+    // An existing member keeps the address at which it answers.
+    if (reply.groups.some(({ unchanged }) => unchanged !== undefined)) addresses.suggest(request.node, address);
+    else addresses.learn(request.node, address);
+  }
   if (isLeaving(request)) {
     await directory.remove(request.node).catch((error: unknown) => {
       logger.warn({ error, director: request.node }, 'a removed director is still advertised to clients');

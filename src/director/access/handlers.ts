@@ -17,6 +17,8 @@ import type { AccessRecords } from './records.js';
 export interface AccessHandlersDependencies {
   readonly records: AccessRecords;
   readonly ticketKeys: Pick<TicketKeys, 'rotate'>;
+  /** Rejects if the cluster would lose its majority without the director that uses this certificate. */
+  readonly checkDenial: (fingerprint: string, timeoutMs: number) => Promise<void>;
   readonly contact: Pick<LeaderContact, 'lost' | 'onLost'>;
   readonly clock: Clock;
   /** Aborted when the director stops serving. */
@@ -55,11 +57,14 @@ export function implementAccess(deps: AccessHandlersDependencies): Implementatio
       records.demandAdministrator(peer);
       return { certificates: records.deniedCertificates };
     },
-    deny: async (certificate, { peer }) => {
+    deny: async (certificate, context) => {
+      const { peer } = context;
       records.demandAdministrator(peer);
       if (certificate.fingerprint === peer.fingerprint) {
         throw RpcError.of('INPUT_INVALID', 'this request was made with that certificate; use another one to deny it');
       }
+      await deps.checkDenial(certificate.fingerprint, context.remainingMs() ?? CHECK_TIMEOUT_MS);
+      context.signal.throwIfAborted();
       await records.deny(certificate);
       // A denied node knows a ticket key, with which it could resume a session under any certificate that it has ever seen.
       await deps.ticketKeys.rotate();
@@ -148,3 +153,4 @@ function changeOf(
 
 /** Longer than the default interval of lease renewals, so that their replies make a worker's heartbeats unnecessary. */
 const CONNECTION_HEARTBEAT_MS = 2 * ACCESS_HEARTBEAT_MS;
+const CHECK_TIMEOUT_MS = 10_000;

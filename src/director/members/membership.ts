@@ -64,6 +64,29 @@ export class ClusterMembership {
     }
   }
 
+  /**
+   * Asks the leaders of all affected groups whether they keep a running majority after a removal or demotion, so that
+   * no group is changed if one would reject it.
+   *
+   * @throws RpcError as {@link change}
+   */
+  async check(request: MembershipRequest, deadlineMs: number): Promise<void> {
+    if (request.isForwarded === true || (request.action !== 'remove' && request.action !== 'demote')) return;
+    for (const id of this.groupsOf(request)) await this.checkGroup(id, 'checkLeave', request.node, deadlineMs);
+  }
+
+  /** @throws RpcError `MEMBERSHIP_INVALID` if the metadata group would lose its majority while `node` is disconnected */
+  async checkDisconnect(node: NodeId, deadlineMs: number): Promise<void> {
+    await this.checkGroup(METADATA_GROUP, 'checkDisconnect', node, deadlineMs);
+  }
+
+  private async checkGroup(id: GroupId, action: MembershipAction, node: NodeId, deadlineMs: number): Promise<void> {
+    await this.changeGroup(id, { action, node }, deadlineMs).catch((thrown: unknown) => {
+      // Leaders before 0.7.0 do not know the action.
+      if (RpcError.from(thrown).reason !== 'INPUT_INVALID') throw thrown;
+    });
+  }
+
   private async next(request: MembershipRequest, done: ReadonlySet<GroupId>, deadlineMs: number) {
     const { groups, clock } = this.deps;
     const findNext = (): GroupId | undefined => this.groupsOf(request).find((id) => !done.has(id));
@@ -114,7 +137,8 @@ export class ClusterMembership {
           .config.members.find(({ node }) => node === request.node)?.id;
         firstMember ??= member;
         // The caller may have sent the removal again, and then have added a successor with the same id.
-        if (request.action === 'remove' && member !== undefined && member !== firstMember) {
+        const isRemoval = request.action === 'remove' || request.action === 'checkLeave';
+        if (isRemoval && member !== undefined && member !== firstMember) {
           throw RpcError.of(
             'MEMBERSHIP_INVALID',
             `director ${request.node} was replaced while its removal was waiting`,
@@ -192,6 +216,13 @@ async function changeHere(
     if (group.leadership.leader !== node) await group.transferLeadership(node, timeoutMs, askedBy);
     return { group: id, leader: node };
   }
+  if (action === 'checkLeave' || action === 'checkDisconnect') {
+    // Removing a voter leaves the same voters as demoting it.
+    const changes = changesFor(group, 'demote', node);
+    if ('why' in changes) return undefined;
+    await group.checkMajority(action === 'checkLeave' ? { changes } : { disconnected: node }, timeoutMs);
+    return undefined;
+  }
   const changes = changesFor(group, action, node);
   if ('why' in changes) {
     if (!isRequested) return undefined;
@@ -205,7 +236,7 @@ async function changeHere(
 /** Returns the changes to propose, or why there is nothing to change. */
 function changesFor(
   group: RaftGroup,
-  action: Exclude<MembershipAction, 'transfer'>,
+  action: Extract<MembershipAction, 'add' | 'promote' | 'demote' | 'remove'>,
   node: NodeId,
 ): readonly MemberChange[] | NoChange {
   const { config } = group.status();

@@ -3,11 +3,17 @@ import { SingleDirector } from '../../../src/admin/director-client.js';
 import { ClusterAdmin } from '../../../src/admin/index.js';
 import type { RpcError } from '../../../src/base/index.js';
 import type { ClusterClient } from '../../../src/client/index.js';
+import type { ClusterRuntime } from '../../../src/director/cluster-runtime.js';
 import type { Director } from '../../../src/director/director.js';
+import { testIdentity } from '../../../src/testing/index.js';
 import { metadataOf, SimulatedCluster } from './simulated-cluster.js';
 
 function isLeading(director: Director): boolean {
   return metadataOf(director).group.leadership.isLeading;
+}
+
+function runtimeOf(director: Director): ClusterRuntime {
+  return (director as unknown as { readonly cluster: ClusterRuntime }).cluster;
 }
 
 /** Three directors and an operator, who is connected to one of them. */
@@ -64,6 +70,32 @@ describe('admin requests, in virtual time', () => {
     await cluster.run(operator.admin.removeDirector(asked.id), 10_000);
     const left = directors.filter((director) => director !== asked);
     await cluster.until(() => left.every((director) => director.status().groups[0]?.members.length === 2));
+  });
+
+  it('cannot deny the certificate of a director that the majority needs', async () => {
+    const { cluster, directors, operator, asked } = await started('deny');
+    const [other, down] = directors.filter((director) => director !== asked) as [Director, Director];
+    const deny = ({ id }: Director) => operator.admin.denyCertificate(testIdentity('director', id).fingerprint);
+    cluster.kill(down);
+    for (const needed of [asked, other]) {
+      expect(await cluster.run(deny(needed).catch(String))).to.include(`flotilla member remove ${down.id}`);
+    }
+    expect(await cluster.run(operator.admin.deniedCertificates())).to.deep.equal([]);
+    await cluster.run(deny(down));
+    await cluster.run(operator.admin.removeDirector(down.id));
+    expect(await cluster.run(deny(other).catch(String))).to.include(`${other.id} is needed`);
+    await cluster.run(operator.admin.removeDirector(other.id));
+    await cluster.run(deny(other));
+    await cluster.run(operator.metadata.put('key', 'value'));
+  });
+
+  it('to add an existing member do not replace its address', async () => {
+    const { cluster, directors, operator } = await started('address');
+    const follower = directors.find((director) => !isLeading(director)) as Director;
+    const addresses = () => directors.map((director) => runtimeOf(director).addresses.toRecord());
+    const before = addresses();
+    await cluster.run(operator.admin.addDirector(follower.id, '10.9.9.9:7401'));
+    expect(addresses()).to.deep.equal(before);
   });
 
   it('to one director fail promptly when it dies, and report that they may have been executed', async () => {

@@ -17,7 +17,7 @@ function setUp() {
   };
   const cluster = {
     access: { demandAdministrator: () => undefined },
-    membership: { change: step('change') },
+    membership: { change: step('change'), check: async () => undefined },
     admission: { claimForFounders: step('claim') },
     groupRecords: { withdraw: step('withdraw') },
     directory: { remove: step('forget') },
