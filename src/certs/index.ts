@@ -7,7 +7,7 @@ export {
   type UsageProblems,
   usageProblems,
 } from './credentials.js';
-export { addToDenyList, readDenyList, removeFromDenyList } from './deny-file.js';
+export { addToDenyList, denyFileOf, readDenyList, removeFromDenyList } from './deny-file.js';
 export {
   DENY_LIST_FORMAT,
   parseDenyList,

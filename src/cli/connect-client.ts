@@ -140,10 +140,14 @@ export async function surveyCluster(directors: DirectorClient, timeoutMs: number
   return { survey, wallMs, members, queried, reports: await directors.reports(queried, { timeoutMs: REPORTS_MS }) };
 }
 
-/** Runs `use` with a `ClusterAdmin` for any director that answers. */
-export async function withAdmin<T>(flags: ConnectFlags, use: (admin: ClusterAdmin) => Promise<T>): Promise<T> {
+/** Runs `use` with a `ClusterAdmin` for any director that answers, if possible not `avoided`. */
+export async function withAdmin<T>(
+  flags: ConnectFlags,
+  use: (admin: ClusterAdmin) => Promise<T>,
+  avoided?: string,
+): Promise<T> {
   return await withDirectors(flags, async (client, timeoutMs) => {
-    const { address } = directorFor(await askDirectors(client, GRACE_MS.any, timeoutMs), undefined);
+    const { address } = directorFor(await askDirectors(client, GRACE_MS.any, timeoutMs), avoided);
     return await use(client.admin(address));
   });
 }

@@ -1,14 +1,17 @@
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
 import type { DeniedCertificate } from '../../access/index.js';
+import type { ClusterAdmin } from '../../admin/index.js';
 import { FlotillaError, RpcError } from '../../base/index.js';
 import {
   addToDenyList,
   type CertificateInfo,
   certificatesIn,
+  denyFileOf,
   formatInitializedFile,
   initCertificates,
+  parseFingerprint,
   readCertificate,
   readDenyList,
   removeFromDenyList,
@@ -26,6 +29,7 @@ import {
 } from '../input/shared-options.js';
 import { formatTable } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
+import { writeAtomically } from '../output/write-file.js';
 
 interface InitFlags extends JsonFlags {
   readonly dir?: string;
@@ -158,10 +162,9 @@ async function deny(who: string, flags: DenyFlags): Promise<number> {
     throw new FlotillaError('CERT_MISSING', `${why}${shared}; see \`flotilla certs show\``);
   }
   const note = flags.note ?? (file === undefined ? '' : who);
-  const added = flags.undo ? false : addToDenyList(flags.certs, fingerprint, note);
-  const removed = flags.undo && removeFromDenyList(flags.certs, fingerprint);
-  if (!flags.local) await updateCluster(flags, fingerprint.replaceAll(':', '').toLowerCase(), note);
-  if (flags.json) printJson({ fingerprint, ...(flags.undo ? { removed } : { added }) });
+  const entry = parseFingerprint(fingerprint, 'fingerprint');
+  const result = flags.undo ? await readmit(entry, flags) : await revoke(entry, note, certificate?.identity?.id, flags);
+  if (flags.json) printJson({ fingerprint, ...result });
   else print(`${flags.undo ? 'accepted again:' : 'denied'} ${fingerprint}`);
   if (!flags.json && !flags.undo) adviseRotation(certificate);
   return EXIT_OK;
@@ -175,17 +178,41 @@ function adviseRotation(certificate: CertificateInfo | undefined): void {
   print(`${holder} can still take part in gossip until you run \`flotilla keys rotate\``);
 }
 
-/** @throws RpcError with the advice to use `--local` when there is no cluster */
-async function updateCluster(flags: DenyFlags, fingerprint: string, note: string): Promise<void> {
+/** Changes the file last, because nodes that use it would enforce a denial that the directors reject. */
+async function revoke(fingerprint: string, note: string, holder: string | undefined, flags: DenyFlags) {
+  await updateCluster(flags, (admin) => admin.denyCertificate(fingerprint, note, ADMIN_TIMEOUT), holder);
   try {
-    await withAdmin(flags, (admin) =>
-      flags.undo
-        ? admin.readmitCertificate(fingerprint, ADMIN_TIMEOUT)
-        : admin.denyCertificate(fingerprint, note, ADMIN_TIMEOUT),
-    );
+    return { added: addToDenyList(flags.certs, fingerprint, note) };
+  } catch (error) {
+    if (flags.local || !(error instanceof FlotillaError)) throw error;
+    throw new FlotillaError(error.code, `the cluster has denied the certificate, but ${error.message}`);
+  }
+}
+
+/** Changes the file first, because its entry may prevent the connection, and restores it if the request fails. */
+async function readmit(fingerprint: string, flags: DenyFlags) {
+  const file = denyFileOf(flags.certs);
+  const before = readDenyList(flags.certs).includes(fingerprint) ? readFileSync(file) : undefined;
+  const removed = removeFromDenyList(flags.certs, fingerprint);
+  try {
+    await updateCluster(flags, (admin) => admin.readmitCertificate(fingerprint, ADMIN_TIMEOUT));
+  } catch (error) {
+    if (before !== undefined) await writeAtomically(file, before, statSync(file).mode);
+    throw error;
+  }
+  return { removed };
+}
+
+/** @param holder is not asked if it is a director, because the denial disconnects it */
+async function updateCluster(flags: DenyFlags, request: (admin: ClusterAdmin) => Promise<void>, holder?: string) {
+  if (flags.local) return;
+  try {
+    await withAdmin(flags, request, holder);
   } catch (thrown) {
     const error = RpcError.from(thrown);
-    const what = `the file in ${flags.certs} was changed (--local does only that), but the cluster was not, or only partly; run this again: `;
+    // The directors have explained the rejection, and --local would bypass it.
+    if (error.code === 'INVALID_ARGUMENT') throw error;
+    const what = `the file in ${flags.certs} is unchanged; run this again, or with --local to change only the file: `;
     throw RpcError.of(error.reason, `${what}${error.message}`, { cause: error });
   }
 }

@@ -1,3 +1,5 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import { Sandbox, type Started, until } from './flotilla.js';
@@ -45,6 +47,16 @@ describe('a director and a worker as processes', () => {
     expect(w1.tags).to.deep.equal({ role: 'worker', zone: 'a' });
     expect((await worker.signal('SIGTERM')).stdout).to.match(new RegExp(`^${READY.source.slice(1, -1)}\\n$`));
     expect(director.stdout.trim().split('\n')).to.have.length(1);
+  });
+
+  it('keep their deny file when a denial or its reversal is rejected', async () => {
+    const deny = (...args: string[]) => sandbox.run(['certs', 'deny', ...args, '--connect', directorAddress]);
+    const denyFile = () => readFileSync(join(sandbox.dir, 'certs', 'denied.txt'), 'utf8');
+    expect((await deny('ab'.repeat(32), '--local', '--note', 'lost')).code).to.equal(0);
+    const before = denyFile();
+    expect((await deny('operator')).stderr).to.include('this request was made with that certificate');
+    expect((await deny('ab'.repeat(32), '--undo', '--as', 'client')).stderr).to.include('FORBIDDEN');
+    expect(denyFile()).to.equal(before);
   });
 
   it('log more while they run after SIGUSR2, and less after another one', async () => {
