@@ -8,7 +8,7 @@ import {
   type ReleaseDefaults,
   releaseDefaults,
 } from '../config/index.js';
-import { Metadata, RemoteBackend } from '../metadata/index.js';
+import { LeaderRoute, Metadata, RemoteBackend } from '../metadata/index.js';
 import { channelOpener, closeSockets, commonMetrics, type NodeRuntime } from '../node/index.js';
 import type { Metric } from '../observability/index.js';
 import {
@@ -259,7 +259,7 @@ function metadataOpener(
       ...common,
       ...queueSettings(settings),
       onShed,
-      backend: new RemoteBackend({ ...common, directors, channels }),
+      backend: new RemoteBackend(new LeaderRoute({ ...common, directors, channels }), clock, logger),
     });
 }
 

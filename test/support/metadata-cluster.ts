@@ -12,6 +12,7 @@ import {
   COMMAND_LEVEL,
   implementMetadata,
   type KeyRange,
+  LeaderRoute,
   LocalBackend,
   Metadata,
   MetadataStore,
@@ -105,7 +106,8 @@ export class MetadataCluster {
       new RpcChannel({ endpoint, target, identity, clock, random, logger: silentLogger, messageBytesMax });
     const channels = new ChannelPool(open, clock);
     const directors = known.map(({ address }) => address);
-    const backend = new RemoteBackend({ directors: () => directors, channels, clock, random, logger: silentLogger });
+    const route = new LeaderRoute({ directors: () => directors, channels, clock, random, logger: silentLogger });
+    const backend = new RemoteBackend(route, clock, silentLogger);
     return { metadata: new Metadata({ backend, clock, random, logger: silentLogger }), backend, endpoint, channels };
   }
 

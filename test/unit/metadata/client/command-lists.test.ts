@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { decodeByteList, encodeByteList, LIMITS, RpcError } from '../../../../src/base/index.js';
 import type { SharedPut } from '../../../../src/metadata/backend.js';
-import { CommandBatcher } from '../../../../src/metadata/client/requests/remote-backend.js';
+import { CommandBatcher } from '../../../../src/metadata/client/requests/command-batcher.js';
 import { encodeRequest, type KvCommand, prefixRange } from '../../../../src/metadata/index.js';
 import { decodeReply } from '../../../../src/metadata/protocol/reply-codec.js';
 import { BatchedReplies } from '../../../../src/metadata/store/metadata-store.js';
