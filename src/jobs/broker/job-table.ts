@@ -1,6 +1,7 @@
 import { type Clock, Tally } from '../../base/index.js';
 import { fromBytes, type JobRef, type StampedRef, type Submitter, toBytes } from '../protocol/messages.js';
 import { hasEnded, type JobSettings } from '../protocol/status.js';
+import { AnsweredSubmits } from './answered-submits.js';
 import { ChildIndex } from './child-index.js';
 import { FamilyStore } from './family-store.js';
 import { digestOf } from './input-digest.js';
@@ -38,6 +39,7 @@ export class JobTable {
     (child) => this.release(child),
   );
   readonly families: FamilyStore;
+  readonly answered: AnsweredSubmits;
   /** Called when a job gets its first unfinished descendant, and when the last one ends. */
   onChildrenChange: ((parent: JobEntry) => void) | undefined;
   bytes = 0;
@@ -54,6 +56,7 @@ export class JobTable {
   constructor(journal: Journal, clock: Clock) {
     this.journal = journal;
     this.families = new FamilyStore(this, clock);
+    this.answered = new AnsweredSubmits(clock);
   }
 
   /** Builds the indexes from the store. */
@@ -182,6 +185,7 @@ export class JobTable {
   remove(entry: JobEntry, isRequested: boolean): void {
     if (entry.asParent !== undefined) entry.asParent.wasRemoved = isRequested;
     const record = this.read(entry);
+    if (isRequested) this.answered.add(entry, record.requestId);
     this.journal.set(
       [recordKey(entry), undefined],
       ...inputDeletion(entry, record),

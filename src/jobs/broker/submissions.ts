@@ -62,7 +62,7 @@ export class Submissions {
     const origin = this.originOf(request, peer, headers, attempt);
     const account = accountOf(origin);
     const queue = this.queueOf(method, peer);
-    const sorted = this.sortOut(queue, jobs, origin, attempt, peer);
+    const sorted = this.sortOut(queue, request, origin, attempt, peer);
     const { areNew, fresh } = sorted;
     const { use: existing, replace: replaced, conflict: conflicts } = sorted.duplicates;
     // A 0.5.0 worker would read the result.
@@ -72,6 +72,7 @@ export class Submissions {
     if (bytes > 0) this.quota.checkSubmit(account, bytes, attempt !== undefined);
     if (fresh.length > 0) checkFilters(queue, jobs);
 
+    for (const { job } of [...existing, ...conflicts]) table.answered.add(job, request.requestId);
     for (const { job } of replaced) table.remove(job, job.asChild?.parent?.wasRemoved === true);
     // Before the transaction, so that these jobs do not expire during its commit.
     if (attempt === undefined) duplicates.shareWithClient(shared, peer, account);
@@ -130,7 +131,7 @@ export class Submissions {
   /** Separates the jobs that have to be stored from those whose id exists. */
   private sortOut(
     queue: JobQueue,
-    jobs: readonly JobSubmission[],
+    { method, jobs, requestId, withStamps }: SubmitRequest,
     origin: Origin,
     attempt: ParentAttempt | undefined,
     peer: CallPeer,
@@ -138,6 +139,8 @@ export class Submissions {
     const { duplicates } = this;
     const sorted: SortedJobs = { areNew: [], fresh: [], duplicates: { use: [], replace: [], conflict: [] } };
     const inputs = new Map<string, Uint8Array>();
+    // Otherwise a missing request id means that the job ids are generated. A 0.4.0 client sends neither field.
+    const isIdentified = requestId !== undefined || withStamps !== undefined;
     for (const submission of jobs) {
       const { id, input } = submission;
       const first = inputs.get(id);
@@ -148,6 +151,10 @@ export class Submissions {
       }
       inputs.set(id, input);
       const job = queue.entries.get(id);
+      if (job === undefined && isIdentified && this.table.answered.has({ method, id }, requestId)) {
+        sorted.areNew.push(true);
+        continue;
+      }
       const decision = job && attempt && duplicates.decide({ job, input }, attempt, peer, origin.headers);
       if (job === undefined || decision === 'replace') {
         sorted.areNew.push(true);
@@ -184,7 +191,7 @@ export class Submissions {
   private checkSkippedTransaction(queue: JobQueue, existing: readonly Duplicate[], origin: Origin): void {
     const wasApplied = ({ job }: Duplicate): boolean =>
       this.table.read(job).transactionDigest === origin.transactionDigest;
-    if (this.warned.has(queue) || existing.some(wasApplied)) return;
+    if (this.warned.has(queue) || existing.length === 0 || existing.some(wasApplied)) return;
     this.warned.add(queue);
     this.deps.logger.warn(
       { method: queue.method, job: existing[0]?.job.id, submitter: submitterOf(origin) },
