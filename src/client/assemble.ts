@@ -82,6 +82,8 @@ export interface ClusterClientDependencies {
   readonly measure: () => readonly Metric[];
   /** @internal */
   readonly releaseDefaults?: ReleaseDefaults;
+  /** Returns the route to the leader, which is created at its first use. @internal */
+  readonly route: () => LeaderRoute;
   /** Creates the metadata client. Called when it is first used. */
   readonly openMetadata: () => Metadata;
   /** Closes the sockets. */
@@ -164,10 +166,9 @@ export function assembleClient(
   const onShed = (): void => {
     env.counters.callsShed += 1;
   };
-  const openMetadata = metadataOpener(options, () => watcher.directors.list(), channels, onShed);
-  const { interceptors } = options;
+  const { route, openMetadata } = leaderAccess(options, () => watcher.directors.list(), channels, onShed);
   const dispose = disposerOf(channels, options);
-  const { measure = () => [] } = options;
+  const { interceptors, measure = () => [] } = options;
   return {
     table,
     env,
@@ -175,6 +176,7 @@ export function assembleClient(
     watcher,
     accessFollower,
     measure,
+    route,
     openMetadata,
     interceptors,
     dispose,
@@ -246,28 +248,29 @@ function workersToAsk(table: WorkerTable, workers: readonly RemoteWorker[]): rea
   return connected.length > 0 ? connected : table.list();
 }
 
-/** Returns a function that creates a metadata client. */
-function metadataOpener(
+/** Returns the functions that create a client's route to the leader, and a metadata client on it. */
+function leaderAccess(
   { runtime: { clock, random, logger }, settings }: CommonParts,
   directors: () => readonly SocketAddress[],
   channels: ChannelPool,
   onShed?: () => void,
-): () => Metadata {
+): Pick<ClusterClientDependencies, 'route' | 'openMetadata'> {
   const common = { clock, random, logger };
-  return () =>
-    new Metadata({
-      ...common,
-      ...queueSettings(settings),
-      onShed,
-      backend: new RemoteBackend(new LeaderRoute({ ...common, directors, channels }), clock, logger),
-    });
+  let created: LeaderRoute | undefined;
+  const route = (): LeaderRoute => {
+    created ??= new LeaderRoute({ ...common, directors, channels });
+    return created;
+  };
+  const openMetadata = (): Metadata =>
+    new Metadata({ ...common, ...queueSettings(settings), onShed, backend: new RemoteBackend(route(), clock, logger) });
+  return { route, openMetadata };
 }
 
 /** Creates a `DirectorClient`. It keeps its deny list up to date while it is connected to one of the given directors. */
 export function assembleDirectors(options: CommonParts): DirectorClient {
   const { runtime, directors, open } = options;
   const channels = new ChannelPool(open, runtime.clock);
-  const openMetadata = metadataOpener(options, () => directors, channels);
+  const { openMetadata } = leaderAccess(options, () => directors, channels);
   const connected = () =>
     directors.find((address) => channels.isConnected({ address, role: 'director', id: undefined }));
   const follower = accessFollowerOf(options, channels, connected);

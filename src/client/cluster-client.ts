@@ -80,7 +80,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     this.deps = deps;
     this.env = deps.env;
     this.registry = deps.registry;
-    this.director = new CurrentDirector(deps.watcher, deps.env);
+    this.director = new CurrentDirector(deps.watcher, deps.route, deps.env);
     this.admin = new ClusterAdmin(this.director);
     this.lifetime = { clock: deps.env.clock, ended: this.closed.signal, closeUnreadInput: deps.env.closeUnreadInput };
     this.invoke = capturingChain<ClusterCallOptions>(this.lifetime, deps.interceptors, (request) =>

@@ -8,9 +8,11 @@ import {
   REASONS,
   type RetryPolicy,
   RpcError,
+  type SocketAddress,
   setOrigin,
   waitAtMost,
 } from '../base/index.js';
+import type { LeaderRoute } from '../metadata/index.js';
 import type { RegistryWatcher } from '../registry/index.js';
 import { type CallOptions, type MethodRef, type NodeChannel, watchSignals } from '../rpc/index.js';
 import type { CallEnvironment } from './calls/environment.js';
@@ -22,12 +24,14 @@ import type { CallEnvironment } from './calls/environment.js';
  */
 export class CurrentDirector implements DirectorCaller {
   private readonly watcher: RegistryWatcher;
+  private readonly route: () => LeaderRoute;
   private readonly env: Pick<CallEnvironment, 'clock' | 'waiting'>;
   private readonly slots = new KeyedSemaphore(LEADER_CALLS_MAX);
   private leaderHeardMs = Number.NEGATIVE_INFINITY;
 
-  constructor(watcher: RegistryWatcher, env: Pick<CallEnvironment, 'clock' | 'waiting'>) {
+  constructor(watcher: RegistryWatcher, route: () => LeaderRoute, env: CurrentDirector['env']) {
     this.watcher = watcher;
+    this.route = route;
     this.env = env;
   }
 
@@ -52,7 +56,7 @@ export class CurrentDirector implements DirectorCaller {
     try {
       for (;;) {
         try {
-          const reply = await this.director().unary(method, input, this.withTimeLeft(attempts, options));
+          const reply = await this.attempt(method, input, options, attempts, idempotent);
           this.leaderHeardMs = this.env.clock.nowMs();
           return reply;
         } catch (thrown) {
@@ -66,6 +70,30 @@ export class CurrentDirector implements DirectorCaller {
     } finally {
       this.slots.release(method.name);
     }
+  }
+
+  /** One attempt of {@link leader}. */
+  private attempt(
+    method: MethodRef,
+    input: unknown,
+    options: CallOptions,
+    attempts: Attempts,
+    isIdempotent: boolean,
+  ): Promise<unknown> {
+    const send = (channel: NodeChannel, ownerSignal?: AbortSignal): Promise<unknown> =>
+      channel.unary(method, input, { ownerSignal, ...this.withTimeLeft(attempts, options) });
+    const operation = method.name.slice(method.name.lastIndexOf('.') + 1);
+    if (POLLS.includes(operation)) return send(this.director(), this.watcher.leaving);
+    if (!isIdempotent || !MOVABLE.includes(operation) || this.watcher.closed.aborted) return send(this.director());
+    let isMoved = false;
+    return this.route().relay(
+      () => this.address(),
+      (channel, abandoned) => {
+        attempts.maybeExecuted ||= isMoved;
+        isMoved = true;
+        return send(channel, abandoned);
+      },
+    );
   }
 
   /** Waits for as long as the leader answers the calls ahead. @throws RpcError `NO_LEADER`, `CANCELLED_BY_CALLER` */
@@ -116,6 +144,12 @@ export class CurrentDirector implements DirectorCaller {
         await this.backOff(attempts, error, isIdempotent, options);
       }
     }
+  }
+
+  /** @throws RpcError as {@link director} */
+  private address(): SocketAddress {
+    this.director();
+    return this.watcher.directors.current as SocketAddress;
   }
 
   private director(): NodeChannel {
@@ -181,6 +215,13 @@ const LEADER_RETRY: RetryPolicy = {
   exceptions: { DEADLINE: true },
   listsAttempts: false,
 };
+/**
+ * The job requests that may leave a suspected director. `change` and `configure` stay, because the leader could not tell an
+ * abandoned copy from a new request, and would undo a later one.
+ */
+const MOVABLE: readonly string[] = ['submit', 'get', 'list', 'children', 'queues', 'report'];
+/** Long polls are late by design, so they only end when the client watches another director. */
+const POLLS: readonly string[] = ['wait', 'take'];
 const LEADER_WAIT_MS = 20_000;
 const LEADER_CALLS_MAX = 256;
 /** How long a call without `timeoutMs` waits for a director. */

@@ -49,6 +49,7 @@ export class RegistryWatcher {
   private readonly ended = new AbortController();
   private readonly synced = deferred<void>();
   private channel: NodeChannel | undefined;
+  private following = new AbortController();
   private running: Promise<void> | undefined;
   private readonly backoff: Backoff;
   private connected = false;
@@ -81,6 +82,11 @@ export class RegistryWatcher {
   /** The channel to the watched director, for calls to it. */
   get director(): NodeChannel | undefined {
     return this.channel;
+  }
+
+  /** Aborted with `CONNECTION_LOST` when the watcher gives up the director that it watches now. @internal */
+  get leaving(): AbortSignal {
+    return this.following.signal;
   }
 
   /** Aborted when the watcher is closed. */
@@ -138,6 +144,8 @@ export class RegistryWatcher {
         logger.debug({ directors: String(directors), error: this.error.message }, 'registry watch ended');
       }
       this.connected = false;
+      this.following.abort(RpcError.of('CONNECTION_LOST', 'the client has left its director'));
+      this.following = new AbortController();
       this.busyEnd ??= clock.setTimer(BUSY_KEPT_MS, () => this.deps.table.setBusy([]), { unref: true });
       // The backoff only grows once all directors have been tried.
       await backoff.wait(this.ended.signal, Math.floor(backoff.failures / directors.size));

@@ -117,9 +117,15 @@ export class SimulatedCluster {
     return worker;
   }
 
-  client(id = 'c1'): ClusterClient {
+  /** A client configured with director `d1`, or the one with the given number. */
+  client(id = 'c1', director = 1): ClusterClient {
     const runtime = this.runtime('client', id);
-    const deps = assembleClient({ ...this.clientParts(runtime), interceptors: [], warmMax: 16, slowStartMs: 0 });
+    const deps = assembleClient({
+      ...this.clientParts(runtime, director),
+      interceptors: [],
+      warmMax: 16,
+      slowStartMs: 0,
+    });
     deps.watcher.start();
     const client = ClusterClient.assemble(deps);
     this.endpoints.set(client, runtime.endpoint as MemoryEndpoint);
@@ -253,8 +259,8 @@ export class SimulatedCluster {
     };
   }
 
-  private clientParts(runtime: NodeRuntime): CommonParts {
-    const directors = formatAddress(directorAddress(1));
+  private clientParts(runtime: NodeRuntime, director = 1): CommonParts {
+    const directors = formatAddress(directorAddress(director));
     return commonParts(checkClient({ ...this.options, tls: NO_TLS, directors }), runtime);
   }
 

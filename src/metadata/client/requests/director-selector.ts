@@ -18,14 +18,24 @@ export interface PendingAttempt {
   abandon(why: string): void;
 }
 
+/** A call that its director passes on to the leader, so that any other director can take it over. */
+export interface RelayedCall {
+  readonly startedMs: number;
+  moveTo(director: KnownDirector): void;
+}
+
 /** One director and the attempts that are waiting for its replies. The channel is acquired lazily. */
 export class KnownDirector {
   readonly address: string;
   readonly pending = new Set<PendingAttempt>();
+  readonly relayed = new Set<RelayedCall>();
   /** Until this time the director is not considered the leader, because it was unreachable. */
   avoidedUntilMs = 0;
   /** A liveness probe is in flight. */
   isProbing = false;
+  probedMs = Number.NEGATIVE_INFINITY;
+  /** When it was asked last, it was silent, or named no leader or an outdated one. */
+  isSuspected = false;
   private readonly channels: ChannelPool;
   private readonly target: ChannelTarget;
   private lease: ChannelLease | undefined;
@@ -44,6 +54,10 @@ export class KnownDirector {
   /** Whether this process has a connection to the director, perhaps for another purpose. */
   get isConnected(): boolean {
     return this.channels.isConnected(this.target);
+  }
+
+  get isBusy(): boolean {
+    return this.pending.size > 0 || this.relayed.size > 0;
   }
 
   get isReachable(): boolean {
@@ -71,6 +85,7 @@ export class KnownDirector {
 
   close(): void {
     this.lease?.release();
+    this.lease = undefined;
   }
 }
 
@@ -87,13 +102,13 @@ export type DirectorSource = 'client' | 'director';
 export class DirectorSelector {
   leader: KnownDirector;
   near: KnownDirector;
+  /** The highest term for which the client has learned of a leader. */
+  term = 0;
   private readonly channels: ChannelPool;
   private readonly clock: Clock;
   private readonly known = new Map<string, KnownDirector>();
   /** The addresses that each source last reported. */
   private readonly reported = new Map<DirectorSource, readonly string[]>();
-  /** The highest term for which the client has learned of a leader. */
-  private term = 0;
 
   constructor(directors: readonly SocketAddress[], channels: ChannelPool, clock: Clock, random: Random) {
     this.channels = channels;
@@ -127,8 +142,7 @@ export class DirectorSelector {
     );
     const present = new Set([...this.reported.values()].flat());
     for (const [address, director] of this.known) {
-      const isInUse =
-        director === this.leader || director === this.near || director.pending.size > 0 || director.isConnected;
+      const isInUse = director === this.leader || director === this.near || director.isBusy || director.isConnected;
       if (isInUse || present.has(address)) continue;
       director.close();
       this.known.delete(address);
@@ -189,7 +203,7 @@ export class DirectorSelector {
     }
   }
 
-  private add(address: SocketAddress): KnownDirector {
+  add(address: SocketAddress): KnownDirector {
     const text = formatAddress(address);
     const known = this.known.get(text);
     if (known !== undefined) return known;

@@ -1,6 +1,7 @@
 import {
   type Clock,
   formatAddress,
+  isTransient,
   type Logger,
   type Random,
   RpcError,
@@ -9,7 +10,14 @@ import {
   type Timer,
 } from '../../../base/index.js';
 import type { CommandSettle } from '../../../raft/index.js';
-import { type CallOptions, type ChannelPool, type Headers, type MethodRef, methodRef } from '../../../rpc/index.js';
+import {
+  type CallOptions,
+  type ChannelPool,
+  type Headers,
+  type MethodRef,
+  methodRef,
+  type NodeChannel,
+} from '../../../rpc/index.js';
 import { LEADER_HEADER, type LeaderReply, MetadataService } from '../../service.js';
 import { DirectorSelector, type KnownDirector, type PendingAttempt } from './director-selector.js';
 
@@ -26,11 +34,13 @@ export interface LeaderRouteDependencies {
 /**
  * Sends a client's calls to directors, and finds the leader in two ways: followers name it in their replies, and when a reply is
  * slow, the client asks another director. If the leader has changed, calls pending on the old one are abandoned, so that they
- * are retried on the new one immediately, instead of after their timeout.
+ * are retried on the new one immediately, instead of after their timeout. Keys and jobs share one route, and so its evidence.
  */
 export class LeaderRoute {
   /** Whether the director that was asked last knows no leader. */
   isLeaderless = false;
+  /** Whether channels stay open between calls, as the key-value store needs for its watches and its latency. */
+  keepsChannels = false;
   /** Pass this as the `onHeaders` option of a call whose reply may name the leader. */
   readonly onHeaders = (headers: Headers): void => {
     const leader = headers[LEADER_HEADER];
@@ -43,6 +53,8 @@ export class LeaderRoute {
   private askedForDirectorsAtMs = Number.NEGATIVE_INFINITY;
   private knownDirectors: readonly SocketAddress[];
   private lastAsked: KnownDirector | undefined;
+  /** The director that has taken over the relayed calls of a suspected one. */
+  private substitute: { readonly director: KnownDirector; readonly untilMs: number } | undefined;
 
   constructor(deps: LeaderRouteDependencies) {
     this.deps = deps;
@@ -73,14 +85,54 @@ export class LeaderRoute {
     this.scheduleCheck();
   }
 
+  /**
+   * Makes a call that any director passes on to the leader. It starts at the `usual` director, unless that has a substitute. The
+   * calls of a suspected director move together and in order, as soon as another director names a leader.
+   *
+   * @param send makes the call, and again after each move. `abandoned` aborts when it moves on.
+   */
+  relay(
+    usual: () => SocketAddress,
+    send: (channel: NodeChannel, abandoned: AbortSignal) => Promise<unknown>,
+  ): Promise<unknown> {
+    const { clock } = this.deps;
+    const { substitute } = this;
+    // A call that returned while the substitute has earlier ones could overtake them.
+    if (substitute?.director.relayed.size === 0 && clock.nowMs() >= substitute.untilMs) this.substitute = undefined;
+    return new Promise((resolve, reject) => {
+      const sendTo = (director: KnownDirector): void => {
+        const abandoned = new AbortController();
+        const moveTo = (next: KnownDirector): void => {
+          director.relayed.delete(call);
+          abandoned.abort();
+          sendTo(next);
+        };
+        const call = { startedMs: clock.nowMs(), moveTo };
+        const onReply = (reply: unknown): void => {
+          director.relayed.delete(call);
+          director.isSuspected = false;
+          resolve(reply);
+        };
+        director.relayed.add(call);
+        send(director.channel, abandoned.signal).then(onReply, (error: unknown) => {
+          if (!director.relayed.delete(call)) return;
+          this.onRelayFailed(director, RpcError.from(error));
+          reject(error);
+        });
+      };
+      sendTo(this.substitute?.director ?? this.selector.add(usual()));
+      this.scheduleCheck();
+    });
+  }
+
   /** A call to the director of `director` has failed. */
   onDirectorFailed(director: KnownDirector, error: RpcError): void {
     this.addKnownDirectors();
     this.selector.onFailure(director, error);
   }
 
-  close(): void {
-    this.checkTimer?.cancel();
+  releaseChannels(): void {
+    this.keepsChannels = false;
     this.selector.close();
   }
 
@@ -98,6 +150,14 @@ export class LeaderRoute {
     director.channel.begin(LEADER, {}, ASK_OPTIONS, settle);
   }
 
+  private onRelayFailed(director: KnownDirector, error: RpcError): void {
+    if (director === this.substitute?.director && isTransient(error)) this.substitute = undefined;
+    // A call that may have been executed was only interrupted by a change of the leader.
+    if (error.reason !== 'NO_LEADER' || error.maybeExecuted) return;
+    director.isSuspected = true;
+    this.askForLeader(director);
+  }
+
   private scheduleCheck(): void {
     this.checkTimer ??= this.deps.clock.setTimer(CHECK_MS, () => this.checkPending(), { unref: true });
   }
@@ -109,12 +169,17 @@ export class LeaderRoute {
     const nowMs = this.deps.clock.nowMs();
     let isBusy = false;
     for (const director of this.selector.all()) {
-      const [oldest] = director.pending;
-      if (oldest === undefined) continue;
-      isBusy = true;
-      if (nowMs - oldest.startedMs < ASK_AFTER_MS) continue;
-      this.probeLiveness(director);
-      if (director === this.selector.leader) this.askForLeader(director);
+      if (director.isBusy) isBusy = true;
+      else if (!this.keepsChannels) director.close();
+      if (isOverdue(director.pending, nowMs)) {
+        this.probeLiveness(director);
+        if (director === this.selector.leader) this.askForLeader(director);
+      }
+      if (isOverdue(director.relayed, nowMs)) {
+        // All relayed calls are late while the leader is slow, so lateness alone must add little load, and no connection.
+        if (nowMs - director.probedMs >= RELAY_PROBE_MS) this.probeLiveness(director);
+        if (director.isSuspected) this.askForLeader(director);
+      }
     }
     if (isBusy) this.scheduleCheck();
   }
@@ -128,6 +193,8 @@ export class LeaderRoute {
     if (silent.isProbing) return;
     silent.isProbing = true;
     const askedMs = this.deps.clock.nowMs();
+    silent.probedMs = askedMs;
+    const isForKeys = silent.pending.size > 0;
     const settle = {
       resolve: (reply: unknown) => {
         silent.isProbing = false;
@@ -138,6 +205,9 @@ export class LeaderRoute {
       },
       reject: () => {
         silent.isProbing = false;
+        silent.isSuspected = true;
+        // Relayed calls may have to stay, and later ones would overtake them on a new connection.
+        if (!isForKeys) return;
         if (silent.pending.size > 0 && silent !== this.selector.leader) this.selector.leave(silent);
         silent.onSilence('it does not respond', askedMs);
       },
@@ -167,12 +237,19 @@ export class LeaderRoute {
         this.onLeaderReply(asked, reply);
         if (silent === this.selector.leader && silent.channel.state !== 'ready') this.selector.avoidAsLeader(silent);
         if (silent !== this.selector.leader) silent.abandon(`${this.selector.leader.address} is used instead`);
+        if (silent.isSuspected && !asked.isSuspected && silent !== this.selector.leader) this.replace(silent, asked);
       },
       reject: () => {
         this.isAskingForLeader = false;
       },
     };
     asked.channel.begin(LEADER, { waitMs: LEADER_WAIT_MS, former: silent.address }, ASK_OPTIONS, settle);
+  }
+
+  /** `director` has just answered, so unlike the leader that it names, it is alive and needs no further handshake. */
+  private replace(suspected: KnownDirector, director: KnownDirector): void {
+    this.substitute = { director, untilMs: this.deps.clock.nowMs() + SUBSTITUTE_MS };
+    for (const call of [...suspected.relayed]) call.moveTo(director);
   }
 
   /** Applies a director's report of the leader and the other directors. Malformed fields are ignored. */
@@ -183,11 +260,16 @@ export class LeaderRoute {
       this.selector.learn('director', named.slice(0, NAMED_MAX));
     }
     this.isLeaderless = typeof leader !== 'string';
+    director.isSuspected = this.isLeaderless || Number(term) < this.selector.term;
     if (typeof leader !== 'string' || typeof term !== 'number') return;
     if (this.selector.follow(leader, term)) {
       this.deps.logger.debug({ leader, term, toldBy: director.address }, 'the metadata client follows another leader');
     }
   }
+}
+
+function isOverdue([oldest]: Iterable<{ readonly startedMs: number }>, nowMs: number): boolean {
+  return oldest !== undefined && nowMs - oldest.startedMs >= ASK_AFTER_MS;
 }
 
 /** One call to one director. After `abandon` its answer is ignored. */
@@ -252,5 +334,9 @@ const CHECK_MS = 100;
 const ASK_FOR_DIRECTORS_MS = 5_000;
 /** When a reply takes longer, the client probes the director and asks another one for the leader. */
 const ASK_AFTER_MS = 250;
+/** The interval between the probes of a director whose relayed calls are late. */
+const RELAY_PROBE_MS = 1_000;
+/** Long enough for the client to notice that its usual director is lost. */
+const SUBSTITUTE_MS = 5_000;
 /** More directors than any cluster has. Further addresses in a reply are ignored. */
 const NAMED_MAX = 32;

@@ -24,6 +24,7 @@ export class RemoteBackend implements MetadataBackend {
 
   constructor(route: LeaderRoute, clock: Clock, logger: Logger) {
     this.route = route;
+    route.keepsChannels = true;
     this.watches = new RemoteWatches({
       clock,
       logger,
@@ -92,7 +93,7 @@ export class RemoteBackend implements MetadataBackend {
   async close(): Promise<void> {
     if (this.ended.signal.aborted) return;
     this.ended.abort(RpcError.of('CLOSED', 'the metadata client was closed'));
-    this.route.close();
+    this.route.releaseChannels();
   }
 
   private newBatcher(priority: WritePriority): CommandBatcher {

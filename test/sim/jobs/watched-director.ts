@@ -1,0 +1,31 @@
+import type { Director } from '../../../src/index.js';
+import { jobs } from '../../../src/jobs/index.js';
+import { jobCluster, Work } from './job-cluster.js';
+
+/** Three directors. The client `c1` receives the registry from `watched`, which has the given role. */
+export async function watching(role: 'leader' | 'follower', seed = 'watched') {
+  const setup = await jobCluster(seed, 3);
+  const { cluster, directors, operator, work, leader, run, advance } = setup;
+  const [watched, ...others] = directors as [Director, Director, Director];
+  const lead = async (director: Director): Promise<void> => {
+    if (leader() !== director) await run(operator.admin.transferLeadership(director.id));
+    await advance(300);
+  };
+  await lead(role === 'leader' ? watched : others[0]);
+  await run(work.safe({}, { delayMs: 1e9 }));
+  /** Cuts a director off from the other directors, or reconnects it. */
+  const setLinks = (change: 'cut' | 'heal', director = watched): void => {
+    for (const other of directors) if (other !== director) cluster.network[change](director.address, other.address);
+  };
+  /** The jobs as an operator sees them who has connected to the leader. */
+  const direct = () => jobs(cluster.client('operator', directors.indexOf(leader()!) + 1)).service(Work);
+  /** The virtual time until the promise resolves. */
+  const durationMs = async (promise: Promise<unknown>): Promise<number> => {
+    const startMs = cluster.clock.nowMs();
+    await promise;
+    return Math.round(cluster.clock.nowMs() - startMs);
+  };
+  return { ...setup, watched, lead, setLinks, direct, durationMs };
+}
+
+export type Watching = Awaited<ReturnType<typeof watching>>;
