@@ -8,6 +8,7 @@ import {
   type Logger,
   RpcError,
   type SocketAddress,
+  sameAddress,
   type Timer,
 } from '../../base/index.js';
 import {
@@ -84,7 +85,7 @@ export class RegistryWatcher {
     return this.channel;
   }
 
-  /** Aborted with `CONNECTION_LOST` when the watcher gives up the director that it watches now. @internal */
+  /** Aborted with `CONNECTION_LOST` when the watcher has found another director than the present one. @internal */
   get leaving(): AbortSignal {
     return this.following.signal;
   }
@@ -129,10 +130,16 @@ export class RegistryWatcher {
   private async run(): Promise<void> {
     const { clock, logger } = this.deps;
     const { directors, backoff } = this;
+    let former: SocketAddress | undefined;
     while (!this.ended.signal.aborted) {
       try {
         const address = await directors.find(backoff.failures, this.ended.signal);
         if (this.ended.signal.aborted) break;
+        if (former !== undefined && !sameAddress(address, former)) {
+          this.following.abort(RpcError.of('CONNECTION_LOST', `the client has left director ${formatAddress(former)}`));
+          this.following = new AbortController();
+        }
+        former = address;
         await this.follow(address);
       } catch (thrown) {
         if (this.ended.signal.aborted) break;
@@ -144,8 +151,6 @@ export class RegistryWatcher {
         logger.debug({ directors: String(directors), error: this.error.message }, 'registry watch ended');
       }
       this.connected = false;
-      this.following.abort(RpcError.of('CONNECTION_LOST', 'the client has left its director'));
-      this.following = new AbortController();
       this.busyEnd ??= clock.setTimer(BUSY_KEPT_MS, () => this.deps.table.setBusy([]), { unref: true });
       // The backoff only grows once all directors have been tried.
       await backoff.wait(this.ended.signal, Math.floor(backoff.failures / directors.size));
