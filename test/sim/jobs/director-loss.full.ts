@@ -118,6 +118,13 @@ describe('the job requests of a client, in virtual time', () => {
     expect(await run(work.safe({}).catch((error: unknown) => error))).to.include({ maybeExecuted: true });
   });
 
+  it('do not tie a later key-value request to a director that has died since', async () => {
+    const { client, watched, kill, run, advance, durationMs } = await watching('follower');
+    kill(watched);
+    await advance(6_000);
+    expect(await run(durationMs(client.metadata.watch('a').ready()))).to.equal(0);
+  });
+
   it('still move after the client has closed its key-value store', async () => {
     const { client, watched, work, kill, run, durationMs } = await watching('follower');
     await run(client.metadata.put('a', '1'));

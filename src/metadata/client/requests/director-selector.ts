@@ -118,13 +118,17 @@ export class DirectorSelector {
       'client',
       known.map(({ address }) => address),
     );
-    const connected = known.find((director) => director.isConnected);
-    this.near = connected ?? (known[random.int(known.length)] as KnownDirector);
+    this.near = this.connected ?? (known[random.int(known.length)] as KnownDirector);
     this.leader = this.near;
   }
 
   get size(): number {
     return this.known.size;
+  }
+
+  /** A director that this process is connected to. */
+  get connected(): KnownDirector | undefined {
+    return [...this.known.values()].find((director) => director.isConnected);
   }
 
   all(): Iterable<KnownDirector> {

@@ -39,8 +39,6 @@ export interface LeaderRouteDependencies {
 export class LeaderRoute {
   /** Whether the director that was asked last knows no leader. */
   isLeaderless = false;
-  /** Whether channels stay open between calls, as the key-value store needs for its watches and its latency. */
-  keepsChannels = false;
   /** Pass this as the `onHeaders` option of a call whose reply may name the leader. */
   readonly onHeaders = (headers: Headers): void => {
     const leader = headers[LEADER_HEADER];
@@ -48,6 +46,7 @@ export class LeaderRoute {
   };
   private readonly deps: LeaderRouteDependencies;
   private readonly selector: DirectorSelector;
+  private keepsChannels = false;
   private checkTimer: Timer | undefined;
   private isAskingForLeader = false;
   private askedForDirectorsAtMs = Number.NEGATIVE_INFINITY;
@@ -129,6 +128,15 @@ export class LeaderRoute {
   onDirectorFailed(director: KnownDirector, error: RpcError): void {
     this.addKnownDirectors();
     this.selector.onFailure(director, error);
+  }
+
+  /** Keeps channels open between calls, as the key-value store needs. The route may be older than the present connections. */
+  keepChannels(): void {
+    const { selector } = this;
+    this.keepsChannels = true;
+    this.addKnownDirectors();
+    selector.near = selector.connected ?? selector.near;
+    selector.leader = selector.near;
   }
 
   releaseChannels(): void {

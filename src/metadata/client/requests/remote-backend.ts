@@ -24,7 +24,7 @@ export class RemoteBackend implements MetadataBackend {
 
   constructor(route: LeaderRoute, clock: Clock, logger: Logger) {
     this.route = route;
-    route.keepsChannels = true;
+    route.keepChannels();
     this.watches = new RemoteWatches({
       clock,
       logger,
