@@ -64,9 +64,12 @@ export interface ClusterStatus {
     | undefined;
   /** Workers that this director removed because their certificates expired. */
   readonly expiredWorkers?: readonly string[] | undefined;
-  /** Workers that exited or hung without deregistering in the last 10 minutes, and have not returned. */
+  /**
+   * Workers that exited or hung without deregistering in the last 10 minutes, and have not returned.
+   * `rejection` says why this director no longer accepts a worker's certificate.
+   */
   readonly lostWorkers?:
-    | readonly { readonly id: string; readonly address: string; readonly agoMs: number }[]
+    | readonly { readonly id: string; readonly address: string; readonly agoMs: number; readonly rejection?: string }[]
     | undefined;
   /** In-flight calls on this director. */
   readonly inFlight: number;

@@ -1,5 +1,4 @@
 export { Dashboard, type DashboardOptions } from './dashboard.js';
-export { EventFeed } from './event-feed.js';
 export type { ChildrenQuery, JobReader, JobsQuery } from './job-requests.js';
 export type {
   EventView,

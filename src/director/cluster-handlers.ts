@@ -10,6 +10,7 @@ import { datagramStatus, type NodeRuntime } from '../node/index.js';
 import type { RaftMember, RaftStatus } from '../raft/index.js';
 import type { WorkerRecord } from '../registry/index.js';
 import { type Implementation, implement, type RpcServer } from '../rpc/index.js';
+import { whyRejected } from '../transport/index.js';
 import type { ClusterRuntime } from './cluster-runtime.js';
 import type { NamedGroup } from './groups/director-groups.js';
 import type { DirectorStorage } from './storage.js';
@@ -68,7 +69,7 @@ export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
     ...(cluster === undefined ? {} : { clusterId: cluster.clusterId, featureLevel: cluster.metadata.machine.level }),
     groups: cluster === undefined ? [] : [...cluster.groups.all].map((entry) => groupStatus(cluster, entry, nowMs)),
     ...(waitingGroups.length === 0 ? {} : { waitingGroups }),
-    ...failuresObservedBy(cluster),
+    ...failuresObservedBy(cluster, runtime),
     ...(queues.length === 0 ? {} : { queues }),
     ...(tagQueues.length === 0 ? {} : { tagQueues }),
     ...(disk === undefined ? {} : { disk }),
@@ -84,6 +85,7 @@ export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
 /** Failures of clients, workers and jobs observed by this director. */
 function failuresObservedBy(
   cluster: ClusterRuntime | undefined,
+  { endpoint: { trust }, clock }: ClusterHandlersDependencies['runtime'],
 ): Pick<ClusterStatus, 'missing' | 'ejections' | 'expiredWorkers' | 'lostWorkers' | 'jobObstacles'> {
   if (cluster === undefined) return {};
   const { reports, certificates, registry, gossip } = cluster;
@@ -94,9 +96,14 @@ function failuresObservedBy(
     return served.has(method);
   });
   const { ejections } = reports;
-  const expiredWorkers = certificates.expired(workers);
+  const expiredWorkers = certificates.expired(workers, trust.denied);
   // After a snapshot install, the registry does not show which workers left gracefully.
-  const lostWorkers = cluster.lostWorkers.list().filter(({ id }) => gossip.node?.member(id)?.state !== 'left');
+  const lost = cluster.lostWorkers.list().filter(({ id }) => gossip.node?.member(id)?.state !== 'left');
+  const lostWorkers = lost.map((worker) => {
+    const peer = certificates.recent(worker.id);
+    const rejection = peer && whyRejected(peer, trust, clock.wallMs());
+    return rejection === undefined ? worker : { ...worker, rejection };
+  });
   const jobObstacles = cluster.jobs.obstacles();
   return {
     ...(jobObstacles === undefined ? {} : { jobObstacles }),

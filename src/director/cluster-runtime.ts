@@ -217,7 +217,7 @@ export class ClusterRuntime {
     const probeInstance = (worker: WorkerRecord, timeoutMs: number) => probeWorkerInstance(channels, worker, timeoutMs);
     this.registry = new RegistryStore({ metadata, clusterId, probeInstance, clock, logger });
     this.reports = new ClientReports({ clock, registry: this.registry, queuedCallsMax: deps.queuedCallsMax });
-    this.lostWorkers = new LostWorkers(this.registry, clock);
+    this.lostWorkers = new LostWorkers(this.registry, clock, group);
     const directory = new DirectorDirectory({ metadata, reconnect: deps.reconnect, clock, random, logger });
     this.directory = directory;
     this.access = new AccessRecords({ ...deps, metadata, directory, control: deps.access, clock, logger });
@@ -385,7 +385,9 @@ export class ClusterRuntime {
 
   /** Transfers leadership of all groups to other directors, so that writes continue without an election. */
   async handOver(timeoutMs: number): Promise<void> {
-    await Promise.all([...this.groups.all.values()].map(({ group }) => group.handOver(timeoutMs)));
+    const flushed = this.events.flush();
+    const handOvers = [...this.groups.all.values()].map(({ group }) => group.handOver(timeoutMs));
+    await Promise.all([flushed, ...handOvers]);
   }
 
   async close(): Promise<void> {

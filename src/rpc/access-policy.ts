@@ -55,16 +55,24 @@ export class CallingPeer implements CallPeer {
   readonly notAfterMs: number;
   readonly fingerprint: string;
   private readonly policy: AccessPolicy;
+  readonly #identity: PeerIdentity;
   private version = -1;
   private readonly cache = new Map<string, boolean>();
 
-  constructor({ id, role, organizations = [], notAfterMs, fingerprint }: PeerIdentity, policy: AccessPolicy) {
+  constructor(identity: PeerIdentity, policy: AccessPolicy) {
+    const { id, role, organizations = [], notAfterMs, fingerprint } = identity;
+    this.#identity = identity;
     this.id = id;
     this.role = role;
     this.organizations = organizations;
     this.notAfterMs = notAfterMs;
     this.fingerprint = fingerprint;
     this.policy = policy;
+  }
+
+  /** The transport's own object for a peer, by which it finds the certificate chain. @internal */
+  static identityOf(peer: PeerIdentity): PeerIdentity {
+    return #identity in peer ? peer.#identity : peer;
   }
 
   may(permission: string): boolean {

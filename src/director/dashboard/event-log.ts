@@ -1,6 +1,6 @@
 import * as v from 'valibot';
-import type { Clock, Logger } from '../../base/index.js';
-import { EventFeed, type EventView } from '../../dashboard/index.js';
+import { type Clock, type Logger, waitAtMost } from '../../base/index.js';
+import type { EventView } from '../../dashboard/index.js';
 import type { MembershipEvent } from '../../gossip/index.js';
 import {
   type KeyValue,
@@ -26,24 +26,27 @@ export interface EventLogDependencies {
 }
 
 /**
- * The latest cluster events, which are the same on all directors and survive restarts. Every director records what it
- * observes. The leader writes its events to a ring buffer in the metadata. A new leader adds what it recorded while
- * there was no leader.
+ * The latest cluster events, which are the same on all directors and survive restarts. The leader writes what it observes
+ * to a ring buffer in the metadata. A follower may see a change long after it has happened, so its own events count only
+ * when the leader is lost.
  */
 export class EventLog {
   private readonly deps: EventLogDependencies;
-  private readonly feed: EventFeed;
   private readonly task: RecurringTask;
   private readonly stored: WatchedRecords<StoredEvent>;
+  /** What this director has seen and the cluster has not stored, oldest first. */
+  private seen: EventView[] = [];
+  private seenCount = 0;
+  private known = new Set<StoredEvent>();
   private readonly stops: readonly (() => void)[];
-  /** This director must store the events from this time on; `Infinity` while another director is the leader. */
-  private sinceMs = Number.POSITIVE_INFINITY;
+  /** Whether another director is the leader. */
+  private isFollowing = false;
 
   constructor(deps: EventLogDependencies) {
     const { cluster, clock, logger } = deps;
     const { metadata } = cluster;
     this.deps = deps;
-    this.stored = new WatchedRecords(metadata, EVENTS_PREFIX, decodeEvent, () => undefined);
+    this.stored = new WatchedRecords(metadata, EVENTS_PREFIX, decodeEvent, () => this.onStored());
     this.task = new RecurringTask({
       shouldRun: () => metadata.group.leadership.isLeading,
       work: () => this.write(),
@@ -51,21 +54,25 @@ export class EventLog {
       clock,
       logger,
     });
-    this.feed = new EventFeed(
-      () => clock.wallMs(),
-      () => this.task.trigger(BATCH_MS),
-    );
+    this.onStored();
     const follow = (): void => this.onLeadership();
     follow();
-    this.stops = [metadata.group.onLeadership(follow), followCluster(cluster, this.feed)];
+    this.stops = [metadata.group.onLeadership(follow), followCluster(cluster, (type, text) => this.add(type, text))];
   }
 
-  /** The stored cluster events and those that only this director has seen, newest first. */
+  /** The stored cluster events and those that are still to be stored, newest first. */
   latest(): readonly EventView[] {
-    const stored = [...this.stored.records.values()];
-    const own = this.feed.latest().filter((event) => !isStored(event, stored));
-    const all = [...stored.map((event) => ({ ...event, id: `c${event.number}` })), ...own];
-    return all.sort((a, b) => b.atMs - a.atMs).slice(0, EVENTS_MAX);
+    const stored = [...this.known].map((event) => ({ ...event, id: `c${event.number}` }));
+    return [...stored, ...this.unstored().reverse()].sort((a, b) => b.atMs - a.atMs).slice(0, EVENTS_MAX);
+  }
+
+  /** Stores the current batch, whose times a restart could not restore. Without a quorum, it gives up quickly. */
+  async flush(): Promise<void> {
+    await waitAtMost(
+      this.deps.clock,
+      FLUSH_MS,
+      this.write().catch(() => undefined),
+    );
   }
 
   close(): void {
@@ -77,31 +84,48 @@ export class EventLog {
   private onLeadership(): void {
     const { cluster, clock } = this.deps;
     const { leader, isLeading } = cluster.metadata.group.leadership;
-    if (leader !== undefined && !isLeading) this.sinceMs = Number.POSITIVE_INFINITY;
     // The last leader may have failed before it could write its last events.
-    else if (this.sinceMs === Number.POSITIVE_INFINITY) this.sinceMs = clock.wallMs() - OVERLAP_MS;
+    if (this.isFollowing) this.seen = this.seen.filter(({ atMs }) => atMs >= clock.wallMs() - OVERLAP_MS);
+    this.isFollowing = leader !== undefined && !isLeading;
     if (isLeading) this.task.trigger(BATCH_MS);
   }
 
-  private async write(): Promise<undefined> {
-    const stored = [...this.stored.records.values()];
-    const notes = this.feed.latest().filter((event) => event.atMs >= this.sinceMs && !isStored(event, stored));
-    if (notes.length === 0) return;
-    const last = Math.max(-1, ...stored.map(({ number }) => number));
-    const thenOps = notes.reverse().map(({ atMs, type, text }, at): TxnOp => {
+  private add(type: EventView['type'], text: string): void {
+    this.seenCount += 1;
+    this.seen.push({ id: String(this.seenCount), atMs: this.deps.clock.wallMs(), type, text });
+    if (this.seen.length > EVENTS_MAX) this.seen.shift();
+    // Each trigger postpones the write, so only the first event of a batch may schedule it.
+    if (this.unstored().length === 1) this.task.trigger(BATCH_MS);
+  }
+
+  /** A newly stored event replaces only the closest one with its text, because the same thing may have happened again. */
+  private onStored(): void {
+    const stored = new Set(this.stored.records.values());
+    for (const { text, atMs } of [...stored].filter((event) => !this.known.has(event))) {
+      const same = this.seen.filter((event) => event.text === text);
+      const [closest] = same.sort((a, b) => Math.abs(a.atMs - atMs) - Math.abs(b.atMs - atMs));
+      if (closest !== undefined) this.seen.splice(this.seen.indexOf(closest), 1);
+    }
+    this.known = stored;
+  }
+
+  /** A director that starts sees the current leaders as new, but a term has only one election. */
+  private unstored(): EventView[] {
+    const elections = new Set([...this.known].flatMap(({ type, text }) => (type === 'elected' ? [text] : [])));
+    return this.isFollowing ? [] : this.seen.filter(({ text }) => !elections.has(text));
+  }
+
+  private async write(): Promise<number | undefined> {
+    const notes = this.unstored();
+    if (notes.length === 0 || !this.deps.cluster.metadata.group.leadership.isLeading) return undefined;
+    const last = Math.max(-1, ...[...this.known].map(({ number }) => number));
+    const thenOps = notes.map(({ atMs, type, text }, at): TxnOp => {
       const number = last + 1 + at;
       return jsonPut(`${EVENTS_PREFIX}${number % EVENTS_MAX}`, { number, atMs, type, text });
     });
     await this.deps.cluster.metadata.execute({ type: 'txn', compare: [], thenOps, elseOps: [] });
+    return BATCH_MS;
   }
-}
-
-/** Whether the event is already stored, possibly by another director with a slightly different time. */
-function isStored({ type, text, atMs }: EventView, stored: readonly StoredEvent[]): boolean {
-  return stored.some((event) => {
-    // A term has one leader.
-    return event.text === text && (type === 'elected' || Math.abs(event.atMs - atMs) < DUPLICATE_WINDOW_MS);
-  });
 }
 
 interface StoredEvent extends Omit<EventView, 'id'> {
@@ -118,8 +142,8 @@ const EVENTS_PREFIX = `${RESERVED_PREFIX}events/`;
 const EVENTS_MAX = 100;
 /** Events within this window are batched into one write. */
 const BATCH_MS = 1_000;
+const FLUSH_MS = 250;
 const OVERLAP_MS = 5_000;
-const DUPLICATE_WINDOW_MS = 60_000;
 
 /** The sources of events. */
 export interface EventSources {
@@ -130,12 +154,23 @@ export interface EventSources {
   readonly ticketKeys: TicketKeys;
 }
 
-/** Writes the cluster events that this director observes to a feed. Returns a function that stops it. */
-function followCluster(cluster: EventSources, feed: EventFeed): () => void {
-  const stops = [...followLeaders(cluster, feed), followWorkers(cluster, feed), ...followKeys(cluster, feed)];
+type AddEvent = (type: EventView['type'], text: string) => void;
+
+/** Reports the cluster events that this director observes. Returns a function that stops it. */
+function followCluster(cluster: EventSources, add: AddEvent): () => void {
+  const { metadata: group } = cluster.groups;
+  // A restart replays the log, which does not record when its changes happened.
+  const addChange: AddEvent = (type, text) => {
+    if (group.hasCaughtUp) add(type, text);
+  };
+  const stops = [...followLeaders(cluster, add), followWorkers(cluster, addChange), ...followKeys(cluster, addChange)];
+  const onMembership = (event: MembershipEvent): void => {
+    // A director that has just started sees all others join.
+    if (event.type !== 'joined' || group.leadership.isLeading) addMembership(event, add);
+  };
   let hasEnded = false;
   void cluster.gossip.started().then((gossip) => {
-    if (gossip !== undefined && !hasEnded) stops.push(gossip.onEvent((event) => addMembership(event, feed)));
+    if (gossip !== undefined && !hasEnded) stops.push(gossip.onEvent(onMembership));
   });
   return () => {
     hasEnded = true;
@@ -143,14 +178,14 @@ function followCluster(cluster: EventSources, feed: EventFeed): () => void {
   };
 }
 
-function followLeaders({ groups }: EventSources, feed: EventFeed): (() => void)[] {
+function followLeaders({ groups }: EventSources, add: AddEvent): (() => void)[] {
   return [...groups.all.values()].map(({ name, group }) => {
     let known: string | undefined;
     const follow = (): void => {
       const { leader, term } = group.leadership;
       if (leader === known) return;
-      if (leader === undefined) feed.add('leaderless', `group ${name} has no leader`);
-      else feed.add('elected', `${leader} leads group ${name} in term ${term}`);
+      if (leader === undefined) add('leaderless', `group ${name} has no leader`);
+      else add('elected', `${leader} leads group ${name} in term ${term}`);
       known = leader;
     };
     follow();
@@ -158,64 +193,61 @@ function followLeaders({ groups }: EventSources, feed: EventFeed): (() => void)[
   });
 }
 
-function followWorkers({ registry }: EventSources, feed: EventFeed): () => void {
+function followWorkers({ registry }: EventSources, add: AddEvent): () => void {
   const known = new Map(registry.snapshot().workers.map((worker) => [worker.id, worker]));
   const watch = registry.watch(registry.revision, (change) => {
     if (change.type === 'removed') {
       known.delete(change.id);
-      if (change.cause === 'expired')
-        feed.add('failed', `worker ${change.id} was removed: it has not renewed its lease`);
-      else if (change.cause === 'deregistered') feed.add('left', `worker ${change.id} left`);
+      if (change.cause === 'expired') add('failed', `worker ${change.id} was removed: it has not renewed its lease`);
+      else if (change.cause === 'deregistered') add('left', `worker ${change.id} left`);
       return;
     }
     const { id, instance, address, state, unready } = change.worker;
     const before = known.get(id)?.instance === instance ? known.get(id) : undefined;
-    if (before === undefined) feed.add('joined', `worker ${id} joined at ${address.host}:${address.port}`);
-    else if (state === 'draining') feed.add('left', `worker ${id} is draining: it accepts no new calls`);
-    if (unready !== undefined && before?.unready === undefined)
-      feed.add('unready', `worker ${id} is not ready: ${unready}`);
-    if (unready === undefined && before?.unready !== undefined) feed.add('recovered', `worker ${id} is ready again`);
+    if (before === undefined) add('joined', `worker ${id} joined at ${address.host}:${address.port}`);
+    else if (state === 'draining') add('left', `worker ${id} is draining: it accepts no new calls`);
+    if (unready !== undefined && before?.unready === undefined) add('unready', `worker ${id} is not ready: ${unready}`);
+    if (unready === undefined && before?.unready !== undefined) add('recovered', `worker ${id} is ready again`);
     known.set(id, change.worker);
   });
   return watch.type === 'watching' ? watch.stop : () => undefined;
 }
 
-function followKeys({ gossipKeys, ticketKeys }: EventSources, feed: EventFeed): (() => void)[] {
+function followKeys({ gossipKeys, ticketKeys }: EventSources, add: AddEvent): (() => void)[] {
   let { version } = gossipKeys.current ?? { version: undefined };
   let { currentId } = ticketKeys;
   return [
     gossipKeys.changes.add((next) => {
       // The initial keys are not a rotation.
-      if (version !== undefined && next !== version) feed.add('rotated', `the gossip keys are at version ${next}`);
+      if (version !== undefined && next !== version) add('rotated', `the gossip keys are at version ${next}`);
       version = next;
     }),
     ticketKeys.changes.add(() => {
       const next = ticketKeys.currentId;
-      if (currentId !== undefined && next !== currentId)
-        feed.add('rotated', 'the TLS session ticket keys were rotated');
+      if (currentId !== undefined && next !== currentId) add('rotated', 'the TLS session ticket keys were rotated');
       currentId = next;
     }),
   ];
 }
 
-function addMembership(event: MembershipEvent, feed: EventFeed): void {
+function addMembership(event: MembershipEvent, add: AddEvent): void {
   if (!('member' in event)) {
     if (event.type === 'partitionSuspected')
-      feed.add(
+      add(
         'partition',
         'many nodes became unreachable together: the network may be partitioned, or they are starved of CPU',
       );
-    else if (event.type === 'partitionHealed') feed.add('recovered', 'the unreachable nodes are back');
+    else if (event.type === 'partitionHealed') add('recovered', 'the unreachable nodes are back');
     return;
   }
   const { id, role = 'node', isSelf } = event.member;
   if (isSelf) return;
   const name = `${role} ${id}`;
-  if (event.type === 'suspected') feed.add('suspected', `${name} does not answer probes`);
-  else if (event.type === 'recovered') feed.add('recovered', `${name} answers again`);
+  if (event.type === 'suspected') add('suspected', `${name} does not answer probes`);
+  else if (event.type === 'recovered') add('recovered', `${name} answers again`);
   // The registry reports when workers join and leave.
   else if (role === 'worker') return;
-  else if (event.type === 'failed') feed.add('failed', `${name} was declared dead`);
-  else if (event.type === 'joined') feed.add('joined', `${name} joined`);
-  else if (event.type === 'left') feed.add('left', `${name} left`);
+  else if (event.type === 'failed') add('failed', `${name} was declared dead`);
+  else if (event.type === 'joined') add('joined', `${name} joined`);
+  else if (event.type === 'left') add('left', `${name} left`);
 }

@@ -94,6 +94,11 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
     return engine !== undefined && (engine.core.restoring !== undefined || engine.applier.isRestoring);
   }
 
+  /** Whether the replay that `trackCatchUp` follows has ended, so that an applied entry is a recent change. @internal */
+  get hasCaughtUp(): boolean {
+    return this.catchUp?.isDone === true;
+  }
+
   /**
    * How far this member is with the entries that were committed at the first call, which asks the leader for them.
    *

@@ -3,6 +3,7 @@ import { certificateDateMs } from '../../system/index.js';
 import { type CloseReason, certificateRejected } from '../close-reasons.js';
 import { type Lifetime, STANDINGS, type Standing } from '../connection.js';
 import type { EndpointCredentials } from './credentials.js';
+import { peerChainProblem } from './peer-certificate.js';
 
 /**
  * Decides what time does to an open connection, for QUIC and TCP alike. Its age and a renewed certificate only make it outdated,
@@ -82,7 +83,7 @@ export class ConnectionLifetime implements Lifetime {
     const { tls, clock } = this.context;
     const wallMs = certificateDateMs(clock);
     for (const { peer } of this.handshakes) {
-      const problem = tls.certificates.chainProblem(peer, tls.trust, wallMs);
+      const problem = peerChainProblem(peer, tls.trust, wallMs);
       if (problem !== undefined) return problem;
     }
     return undefined;
@@ -93,7 +94,7 @@ interface LifetimeContext {
   readonly clock: Clock;
   readonly limitLog: LimitLog;
   readonly options: { readonly connectionAgeMsMax: number; readonly certificateCheckMs: number };
-  readonly tls: Pick<EndpointCredentials, 'certificates' | 'chain' | 'identity' | 'trust' | 'reloadIntervalMs'>;
+  readonly tls: Pick<EndpointCredentials, 'chain' | 'identity' | 'trust' | 'reloadIntervalMs'>;
 }
 
 interface AgingConnection {

@@ -43,8 +43,6 @@ export interface PeerTrust {
  */
 export class PeerCertificates {
   private readonly known = new Map<string, CertificateFields>();
-  /** Open connections hold their peer's identity, so its chain outlives the cache entry. */
-  private readonly chains = new WeakMap<PeerIdentity, PeerChain>();
   private readonly knownMax = 512;
 
   /** @param chain the peer's own certificate, followed by its intermediates, in DER */
@@ -70,18 +68,12 @@ export class PeerCertificates {
     if (expected.id !== undefined && !certifies(identity, expected.id)) {
       return reject(`the peer's certificate is for ${name}, expected ${expected.id}`);
     }
-    if (!this.chains.has(identity)) this.chains.set(identity, new PeerChain(chain, purpose));
+    if (!chains.has(identity)) chains.set(identity, new PeerChain(chain, purpose));
     this.known.delete(key);
-    const distrust = this.chainProblem(identity, trust, wallMs);
+    const distrust = peerChainProblem(identity, trust, wallMs);
     if (distrust !== undefined) return reject(distrust);
     this.remember(key, fields);
     return { accepted: true, identity };
-  }
-
-  /** Why the chain of an identity that {@link check} has returned is not trusted now; `undefined` if it is. @internal */
-  chainProblem(peer: PeerIdentity, trust: PeerTrust, wallMs: number): string | undefined {
-    const problem = (this.chains.get(peer) as PeerChain).problem(trust.authorities, wallMs);
-    return problem && `the certificate of ${peer.role} ${peer.id} cannot be trusted: ${problem}`;
   }
 
   private remember(key: string, fields: CertificateFields): void {
@@ -90,6 +82,21 @@ export class PeerCertificates {
     const oldest = this.known.keys().next();
     if (oldest.done !== true) this.known.delete(oldest.value);
   }
+}
+
+/** Open connections hold their peer's identity, so its chain outlives the cache entry. */
+const chains = new WeakMap<PeerIdentity, PeerChain>();
+
+/** Why the chain of an identity that `PeerCertificates.check` has returned is not trusted now; `undefined` if it is. */
+export function peerChainProblem(peer: PeerIdentity, trust: PeerTrust, wallMs: number): string | undefined {
+  const problem = (chains.get(peer) as PeerChain).problem(trust.authorities, wallMs);
+  return problem && `the certificate of ${peer.role} ${peer.id} cannot be trusted: ${problem}`;
+}
+
+/** Why a peer that was accepted earlier would be rejected now, if it would. A simulated peer has no chain. */
+export function whyRejected(peer: PeerIdentity, trust: Pick<PeerTrust, 'denied'>, wallMs: number): string | undefined {
+  const problem = reasonToDisconnect(peer, trust.denied, wallMs);
+  return problem ?? (chains.has(peer) ? peerChainProblem(peer, trust as PeerTrust, wallMs) : undefined);
 }
 
 /** Returns why a certificate may not be used, or `undefined` if it may. */

@@ -121,17 +121,37 @@ describe('what directors notice of clients and workers that fail', () => {
     const greedy = testIdentity('worker', 'greedy');
     for (let at = 0; at < 10_000; at += 1) certificates.seen(nodeId(`greedy-${at}`), greedy);
     await clock.advance(2_000);
-    expect(certificates.expired([])).to.deep.equal(['w1']);
+    expect(certificates.expired([], new Set())).to.deep.equal(['w1']);
+  });
+
+  it('does not report a revoked certificate as expired, because a renewal would undo the revocation', async () => {
+    const clock = new SimulatedClock();
+    const certificates = new WorkerCertificates(clock);
+    const peer = testIdentity('worker', 'w1', clock.wallMs() + 1_000);
+    certificates.seen(peer.id, peer);
+    await clock.advance(2_000);
+    expect(certificates.expired([], new Set([peer.fingerprint]))).to.deep.equal([]);
+  });
+
+  it('does not blame a certificate that a worker last presented long ago', async () => {
+    const clock = new SimulatedClock();
+    const certificates = new WorkerCertificates(clock);
+    const peer = testIdentity('worker', 'w1');
+    certificates.seen(peer.id, peer);
+    expect(certificates.recent(peer.id)).to.equal(peer);
+    await clock.advance(3_600_000);
+    expect(certificates.recent(peer.id)).to.equal(undefined);
   });
 
   it('names workers whose certificates expired while they were registered', async () => {
     const clock = new SimulatedClock();
     const certificates = new WorkerCertificates(clock);
     const [w1, w2, w3] = ['w1', 'w2', 'w3'].map(nodeId) as [never, never, never];
-    for (const worker of [w1, w2, w3]) certificates.seen(worker, { id: worker, notAfterMs: clock.wallMs() + 1_000 });
+    for (const worker of [w1, w2, w3])
+      certificates.seen(worker, testIdentity('worker', worker, clock.wallMs() + 1_000));
     certificates.forget(w2);
-    expect(certificates.expired([])).to.deep.equal([]);
+    expect(certificates.expired([], new Set())).to.deep.equal([]);
     await clock.advance(2_000);
-    expect(certificates.expired([{ id: w3 }])).to.deep.equal(['w1']);
+    expect(certificates.expired([{ id: w3 }], new Set())).to.deep.equal(['w1']);
   });
 });

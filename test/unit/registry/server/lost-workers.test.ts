@@ -17,9 +17,11 @@ describe('the workers that were lost', () => {
   let clock: SimulatedClock;
   let change: (change: unknown) => void;
   let lost: LostWorkers;
+  let group: { hasCaughtUp: boolean };
 
   beforeEach(() => {
     clock = new SimulatedClock();
+    group = { hasCaughtUp: true };
     lost = new LostWorkers(
       {
         snapshot: () => ({ revision: 1, workers: [worker] }) as never,
@@ -30,6 +32,7 @@ describe('the workers that were lost', () => {
         },
       },
       clock,
+      group,
     );
   });
 
@@ -39,6 +42,14 @@ describe('the workers that were lost', () => {
     expect(lost.list()).to.deep.equal([{ id: 'w1', address: 'h:1', agoMs: MINUTE_MS }]);
     await clock.advance(10 * MINUTE_MS);
     expect(lost.list()).to.deep.equal([]);
+  });
+
+  it('are not reported again when a restart replays their removal, but are still announced to clients', () => {
+    group.hasCaughtUp = false;
+    change({ type: 'removed', id: worker.id, cause: 'expired' });
+    group.hasCaughtUp = true;
+    expect(lost.list()).to.deep.equal([]);
+    expect(lost.lapsed()).to.have.length(1);
   });
 
   it('include one of a second certificate, however many another one loses', () => {
