@@ -40,6 +40,8 @@ export { sampleOfNodes } from './many-nodes.js';
 export { isSilence, type Reach, reachAll, reasonForSilence } from './reach.js';
 export { fallbacksOf, formatTransports, transportName } from './transports.js';
 export {
+  certificateAdvice,
+  FREE_SPACE,
   formatVerdict,
   isStarved,
   type Problem,

@@ -32,12 +32,12 @@ function unservedProblem({ method, filter, waiting, missing, unservedMs }: Unser
   if (missing === 'tags') {
     return {
       what: `${jobs} for \`${method}\` with the filter \`${filter}\`, which no worker has matched for ${duration}`,
-      todo: 'start a worker with matching --tags, or cancel the jobs: `flotilla jobs cancel`',
+      todo: 'start a worker with matching --tags, or cancel the jobs if they are obsolete: `flotilla jobs cancel`',
     };
   }
   return {
     what: `${jobs} for \`${method}\`, which no worker has served for ${duration}`,
-    todo: 'start a worker with it; if it was renamed, add this name to its `earlierNames`; or cancel the jobs: `flotilla jobs cancel METHOD --all waiting`',
+    todo: 'start a worker with it; if it was renamed, add this name to its `earlierNames`; or cancel the jobs if they are obsolete: `flotilla jobs cancel METHOD --all waiting`',
   };
 }
 

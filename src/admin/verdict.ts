@@ -1,6 +1,7 @@
 import {
   certificateName,
   chainExpiry,
+  deniedIn,
   escapeText,
   formatDuration,
   type IssuerExpiry,
@@ -97,7 +98,7 @@ function leaderless({ group }: GroupView): Problem[] {
     {
       state: 'down',
       what: `no leader of group ${group.name}, so it accepts no writes`,
-      todo: `${needed} of its ${voters} voters must be running and reach one another; start the missing ones, or see "Recovering from quorum loss" in the book`,
+      todo: `${needed} of its ${voters} voters must be running and reach one another; start the missing ones; only if most have lost their data, see "Recovering from quorum loss" in the book`,
     },
   ];
 }
@@ -113,14 +114,14 @@ function fullDisks({ answering }: Survey): Problem[] {
       ({ status }): Problem => ({
         state: isDown ? 'down' : 'degraded',
         what: `no space on the disk of director ${status.id}`,
-        todo: 'free space in its data directory, or delete keys',
+        todo: `${FREE_SPACE}, or delete keys`,
       }),
     ),
     ...nearly.map(
       ({ status: { id, disk } }): Problem => ({
         state: 'degraded',
         what: `the disk of director ${id} is nearly full: ${Math.floor((disk?.freeBytes ?? 0) / 2 ** 20)} MiB are left`,
-        todo: 'free space there before writes fail',
+        todo: FREE_SPACE,
       }),
     ),
   ];
@@ -131,7 +132,8 @@ function isNearlyFull(disk: ClusterStatus['disk']): boolean {
 }
 
 function fullMemories({ answering }: Survey): Problem[] {
-  const todo = 'delete keys, or raise `metadata.memoryBytesMax` of all directors (--metadata-memory)';
+  const todo =
+    'delete keys, or raise `metadata.memoryBytesMax` of all directors (--metadata-memory), restarting one at a time';
   return answering.flatMap(({ status: { id, metadata, groups } }): Problem[] => {
     const fullness = metadata?.fullness ?? 0;
     if (fullness < NEARLY_FULL) return [];
@@ -201,15 +203,28 @@ function expiredWorkers({ answering }: Survey): Problem[] {
 function lostWorkers({ answering }: Survey): Problem[] {
   const expired = new Set(answering.flatMap(({ status }) => status.expiredWorkers ?? []));
   const all = answering.flatMap(({ status }) => status.lostWorkers ?? []).filter(({ id }) => !expired.has(id));
-  const lost = [...new Map(all.map((worker) => [worker.id, worker])).values()];
-  const [first] = lost;
-  if (first === undefined) return [];
+  // Only the director at which a worker has renewed its lease knows its certificate, so its report comes last and wins.
+  const reports = [...all, ...all.filter(({ rejection }) => rejection !== undefined)];
+  const lost = [...new Map(reports.map((worker) => [worker.id, worker])).values()];
+  const rejected = lost.flatMap(({ id, address, rejection }): Problem[] => {
+    const what = `worker ${id} at ${address} was removed, because ${rejection}`;
+    return rejection === undefined ? [] : [{ state: 'degraded', what, todo: certificateAdvice(rejection) }];
+  });
+  const [first, ...others] = lost.filter(({ rejection }) => rejection === undefined);
+  if (first === undefined) return rejected;
   const { id, address, agoMs } = first;
-  const more = lost.length === 1 ? '' : ` (and ${count(lost.length - 1, 'other worker')})`;
+  const more = others.length === 0 ? '' : ` (and ${count(others.length, 'other worker')})`;
   const what = `worker ${id} at ${address} has exited or is unresponsive, and was removed ${formatDuration(agoMs)} ago${more}`;
   const todo =
     'check its process, its log and the load on its machine; then restart it, or, if it runs, check its path to the directors';
-  return [{ state: 'degraded', what, todo }];
+  return [...rejected, { state: 'degraded', what, todo }];
+}
+
+/** What to do about a rejected certificate. A renewal keeps the key, so it would undo a revocation. */
+export function certificateAdvice(rejection: string): string {
+  if (deniedIn(rejection) !== undefined)
+    return 'do not renew a revoked certificate: if its holder is still needed, give it a new key and certificate';
+  return rejection.includes('expired') ? RENEW : 'check the certificates and CAs of both sides: `flotilla certs show`';
 }
 
 function silentDirectors(
@@ -218,12 +233,14 @@ function silentDirectors(
   members: readonly ClusterMember[],
 ): Problem[] {
   const directors = views[0]?.group.members ?? [];
+  const hasQuorum = views.every(({ leader }) => leader !== undefined);
   return directors
     .filter(({ node }) => !answering.some(({ status }) => status.id === node))
-    .map(({ node, address = 'an unknown address' }) => {
+    .map(({ node, address = 'an unknown address', silentMs = 0 }) => {
       const error = silent.find((each) => each.address === address)?.error;
       if (error?.reason === 'UNAUTHENTICATED') {
-        return { state: 'degraded', what: `director ${node} cannot be queried: ${error.message}`, todo: RENEW };
+        const what = `director ${node} cannot be queried: ${error.message}`;
+        return { state: 'degraded', what, todo: certificateAdvice(error.message) };
       }
       if (error !== undefined && showsSlowPeer(error.message)) {
         const what = `director ${node} at ${address} does not answer in time, but its process exists`;
@@ -234,11 +251,11 @@ function silentDirectors(
         const todo = `${CHECK_LOAD}, or allow UDP or TCP between that address and this machine; a tunnel reaches only one director`;
         return { state: 'degraded', what, todo };
       }
-      return {
-        state: 'degraded',
-        what: `director ${node} at ${address} does not answer`,
-        todo: `start it; if it is lost, \`flotilla member remove ${node}\``,
-      };
+      // A starved director misses this command's deadline, but still answers the leader now and then.
+      const isGone = hasQuorum && silentMs > GONE_MS;
+      const removal = isGone ? `; only if its data is lost, \`flotilla member remove ${node}\`` : '';
+      const todo = `start it, or, if it runs, ${CHECK_LOAD}${removal}`;
+      return { state: 'degraded', what: `director ${node} at ${address} does not answer`, todo };
     });
 }
 
@@ -259,7 +276,7 @@ function partitionedDirectors(
   return view.group.members.filter(isPartitioned).map(({ node, silentMs = 0 }) => ({
     state: 'degraded',
     what: `directors ${leader} and ${node} have had no contact for ${formatDuration(silentMs)}, though both answer here`,
-    todo: 'allow UDP and TCP between their addresses in both directions',
+    todo: 'allow UDP and TCP between their addresses in both directions, and check their logs for a rejected certificate',
   }));
 }
 
@@ -280,21 +297,16 @@ function oldBackups({ answering }: Survey, wallMs: number): Problem[] {
 
 function workersIn({ answering }: Survey, members: readonly ClusterMember[]): Problem[] {
   const workers = members.filter(({ role }) => role === 'worker');
+  const todo = 'start one: `flotilla worker`';
   // A cluster that replaces etcd needs no workers.
   if (workers.length === 0 && members.length > 0 && !answering.some(({ status }) => status.servesEtcd)) {
     const hasLost = answering.some(({ status }) => status.lostWorkers !== undefined);
     const unless = hasLost ? ', unless a removed worker still runs' : '';
     const what = `no worker is registered, so no call is served${unless}`;
-    return [{ state: 'down', what, todo: 'start one: `flotilla worker`' }];
+    return [{ state: 'down', what, todo }];
   }
   if (workers.length > 0 && workers.every(({ state }) => state === 'draining')) {
-    return [
-      {
-        state: 'down',
-        what: 'all workers are draining, so no new call is served',
-        todo: 'start one: `flotilla worker`',
-      },
-    ];
+    return [{ state: 'down', what: 'all workers are draining, so no new call is served', todo }];
   }
   return workers
     .filter(({ liveness = 'alive' }) => liveness !== 'alive')
@@ -410,6 +422,7 @@ function workerCertificate({ member: { id, role }, activity }: NodeReport, wallM
   return role === 'director' ? [] : certificate(`worker ${id}`, activity, wallMs, 'degraded');
 }
 
+export const FREE_SPACE = 'free space on that disk (keep all log and snapshot files)';
 const CHECK_LOAD = 'check whether it is paused or short of CPU';
 const RENEW = 'replace its files, which are reloaded without a restart: `flotilla certs init --renew`';
 const NEARLY_FULL = 0.85;
@@ -423,6 +436,7 @@ const CA_WARN_BEFORE_MS = 30 * 24 * 3_600_000;
 const BACKUP_GRACE_MS = 600_000;
 /** Members exchange heartbeats several times a second. */
 const PARTITIONED_MS = 5_000;
+const GONE_MS = 60_000;
 const SIMILAR_MAX = 10;
 const NAMED_MAX = 3;
 /** Consecutive missed probes. A single one may be random packet loss. */

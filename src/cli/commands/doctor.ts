@@ -5,6 +5,7 @@ import { type AccessRules, ADMINISTER, covers, ETCD_USERS, withoutWrites } from 
 import {
   type AnsweringDirector,
   type ClusterMember,
+  certificateAdvice,
   type DirectorClient,
   fallbacksOf,
   formatTransports,
@@ -340,6 +341,7 @@ export function linksFrom(from: string, reaches: readonly Reach[]): Finding[] {
 function linkAdvice(from: string, to: string, { trafficClass, address, why }: Reach['problems'][number]): string {
   const load = `check the load on its machine and on ${from}`;
   if (showsSlowPeer(why)) return `${to} is reachable, but slow or paused: ${load}`;
+  if (why.includes('certificate')) return certificateAdvice(why);
   const firewall = `allow UDP and TCP to and from ${address}`;
   // The other classes are only tried after a control ping has succeeded.
   const isLate = trafficClass !== 'control' && why.includes(' in time');

@@ -3,6 +3,7 @@ import {
   type BackupStatus,
   type ClusterMember,
   type ClusterStatus,
+  FREE_SPACE,
   fallbacksOf,
   formatTransports,
   formatVerdict,
@@ -201,7 +202,7 @@ export function formatGroup({ group, leader }: GroupView, { answering, silent }:
     .map(({ address, error }) => `${address} does not answer: ${error.message}`);
   const full = rows
     .filter(({ own }) => own?.isDiskFull === true)
-    .map(({ member }) => `the disk of ${member.node} is full: free space in its data directory, or delete keys`);
+    .map(({ member }) => `the disk of ${member.node} is full: ${FREE_SPACE}, or delete keys`);
   return [escapeText(head), formatTable(MEMBER_COLUMNS, rows), ...[...full, ...notes].map(escapeText)].join('\n');
 }
 
@@ -240,7 +241,9 @@ function stateAt(director: string, { hasBegun, missing, problem }: WaitingGroup)
   if (problem !== undefined) return [`${director} does not take part: ${problem}`];
   if (hasBegun) return [`does not run on ${director} yet`];
   if (missing.length === 0) return ['is about to start'];
-  return [`is waiting until these directors are restarted with the group in their options: ${missing.join(', ')}`];
+  return [
+    `is waiting until these directors are restarted, one at a time, with the group in their options: ${missing.join(', ')}`,
+  ];
 }
 
 const QUEUE_COLUMNS: readonly TableColumn<QueueStatus>[] = [

@@ -46,9 +46,7 @@ describe('three directors as processes, each with a small disk', () => {
       const leader = (await directors.led())?.leader;
       return leader !== undefined && leader !== full;
     });
-    expect(await directors.output(['status'])).to.include(
-      `the disk of ${full} is full: free space in its data directory`,
-    );
+    expect(await directors.output(['status'])).to.include(`the disk of ${full} is full: free space on that disk`);
     expect(directors.running.get(full)?.stderr).to.include('so it transfers leadership to');
     rmSync(foreign);
     await until(async () => !(await directors.output(['status'])).includes('is full'));

@@ -1,12 +1,12 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
 import { ClusterClient, DevelopmentCa, ensureNodeCertificate, Worker } from '../../../src/index.js';
 import { skip } from '../../support/skip.js';
 import { Network } from '../chaos/network.js';
-import { Sandbox, type Started } from './flotilla.js';
+import { Sandbox, type Started, until } from './flotilla.js';
 import { PRODUCTION_TIMEOUTS } from './timeouts.js';
 
 const IDS = ['d1', 'd2', 'd3'];
@@ -88,6 +88,38 @@ class Scene {
     }
   }
 }
+
+describe('flotilla status about a worker with a rejected certificate', () => {
+  it('names a removed CA and a revocation as the cause', async () => {
+    const sandbox = new Sandbox(PRODUCTION_TIMEOUTS);
+    try {
+      const folders = ['certs', 'other'];
+      for (const certs of folders) await sandbox.run(['certs', 'init', '--certs', certs, '--workers', '2']);
+      const files = folders.map((certs) => join(sandbox.dir, certs, 'ca.crt'));
+      const [own = '', other = ''] = files.map((file) => readFileSync(file, 'utf8'));
+      for (const file of files) writeFileSync(file, own + other);
+      const listen = ['--listen', '127.0.0.1:0'];
+      const director = sandbox.start(['director', '--id', 'd1', ...listen, '--data', 'data']);
+      const [, address = ''] = await director.sees(/^flotilla: ready .*?address=(\S+)/m);
+      for (const [at, certs] of folders.entries()) {
+        const flags = ['--id', `w${at + 1}`, '--certs', certs, '--join', address];
+        await sandbox.start(['worker', ...flags, ...listen]).sees(/^flotilla: ready/m);
+      }
+      writeFileSync(join(sandbox.dir, 'certs', 'ca.crt'), own);
+      await sandbox.run(['certs', 'deny', 'w1', '--connect', address]);
+      const status = async (): Promise<string> => (await sandbox.run(['status', '--connect', address])).stdout;
+      await until(async () =>
+        /^(?=.*w1 at \S+ [^\n]*was removed)(?=.*w2 at \S+ [^\n]*was removed)/s.test(await status()),
+      );
+      expect(await status())
+        .to.include('because the certificate of worker w1 is on the deny list')
+        .and.include('because the certificate of worker w2 cannot be trusted')
+        .and.not.include('restart');
+    } finally {
+      await sandbox.clean();
+    }
+  });
+});
 
 describe('the first line of flotilla status', () => {
   const scene = new Scene();

@@ -143,6 +143,36 @@ describe('the verdict of flotilla status', () => {
     ]);
   });
 
+  it('mentions the removal of a director only if the leader has lost it too, and every group has a leader', () => {
+    const [, d2] = healthy as [(typeof healthy)[0], (typeof healthy)[0]];
+    const leader = (silentMs: number, ...others: GroupStatus[]) =>
+      director('d1', group(), { groups: [group({ role: 'leader' }, { silentMs }), ...others] });
+    expect(verdict([leader(90_000), d2])).to.include('only if its data is lost, `flotilla member remove d3`');
+    const starvedFollower = [leader(9_000), d2];
+    const starvedLeader = [d2, director('d3', group())];
+    const noQuorum = [director('d1', group({ leader: undefined }))];
+    const noQuorumInOneGroup = [leader(90_000, group({ id: 7, leader: undefined })), d2];
+    for (const answering of [starvedFollower, starvedLeader, noQuorum, noQuorumInOneGroup]) {
+      expect(verdict(answering)).to.include('does not answer').and.not.include('member remove');
+    }
+  });
+
+  it('advises neither a restart nor a renewal for a revoked node, though only one director knows the cause', () => {
+    const denied = (node: string) => `the certificate of ${node} is on the deny list`;
+    const lost = { id: 'w2', address: 'h:2', agoMs: 1 };
+    const answering = [
+      director('d1', group({ role: 'leader' }), { lostWorkers: [{ ...lost, rejection: denied('worker w2') }] }),
+      director('d2', group(), { lostWorkers: [lost] }),
+    ];
+    const error = RpcError.of('UNAUTHENTICATED', denied('director d3'));
+    const problems = problemsOf({ answering, silent: [{ address: 'd3:1', ok: false, error }] }, [WORKER], WALL_MS);
+    expect(problems.map(({ what }) => what)).to.deep.equal([
+      `director d3 cannot be queried: ${denied('director d3')}`,
+      `worker w2 at h:2 was removed, because ${denied('worker w2')}`,
+    ]);
+    for (const { todo } of problems) expect(todo).to.match(/^do not renew a revoked certificate/);
+  });
+
   it('reports why a director cannot be queried', () => {
     const survey = { answering: healthy.slice(0, 2), silent: [] };
     const alive = { ...WORKER, id: 'd3', role: 'director', liveness: 'alive' } as const;

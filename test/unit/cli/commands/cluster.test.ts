@@ -83,7 +83,9 @@ describe('the status that directors report', () => {
     expect(lines[2]).to.match(/^d1 +1 +leader +127\.0\.0\.1:7401 +up +101 +99 +1 +- +-$/);
     expect(lines[3]).to.match(/^d2 +2 +learner +127\.0\.0\.1:7402 +disk full +90 +99 +1 +no +1\.5 s$/);
     expect(lines[4]).to.match(/^d3 +3 +voter +127\.0\.0\.1:7403 +no answer +0 +- +- +no +1 min 30 s$/);
-    expect(lines[5]).to.equal('the disk of d2 is full: free space in its data directory, or delete keys');
+    expect(lines[5]).to.equal(
+      'the disk of d2 is full: free space on that disk (keep all log and snapshot files), or delete keys',
+    );
   });
 
   it('reports that there is no leader, and which directors do not respond', () => {
@@ -150,7 +152,7 @@ describe('pending groups', () => {
       status('d3', []),
     );
     expect(formatWaitingGroups(answers)).to.deep.equal([
-      'group 7 (stock)\nis waiting until these directors are restarted with the group in their options: d2, d3',
+      'group 7 (stock)\nis waiting until these directors are restarted, one at a time, with the group in their options: d2, d3',
     ]);
     expect(formatWaitingGroups(survey(status('d1', [])))).to.deep.equal([]);
   });
