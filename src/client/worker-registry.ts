@@ -52,6 +52,11 @@ export class WorkerRegistry implements AsyncDisposable {
     return this.deps.watcher.isConnected;
   }
 
+  /** Why no director is keeping this copy up to date, if none is. @internal */
+  get lastError(): RpcError | undefined {
+    return this.deps.watcher.lastError;
+  }
+
   /**
    * Returns the workers that match `filter` (default: all), sorted by id. Draining workers are included.
    *

@@ -86,7 +86,12 @@ async function runGateway(names: readonly string[], flags: GatewayFlags): Promis
       // A load balancer must not send further requests on the connections that are still open.
       response.once('close', () => drainSignal.aborted && request.socket.end());
       if (!HEALTH_CHECK.test(`${request.method} ${request.url}`)) listener(request, response);
-      else response.writeHead(drainSignal.aborted ? 503 : 200, { connection: 'close' }).end();
+      else
+        response
+          .writeHead(drainSignal.aborted || (request.url !== '/livez' && isRejected(client)) ? 503 : 200, {
+            connection: 'close',
+          })
+          .end();
     });
     closeUnusedConnections(server, drainSignal);
     const address = await listenOn(server, parseAddress(flags.listen), `--listen ${flags.listen}`);
@@ -102,6 +107,11 @@ async function runGateway(names: readonly string[], flags: GatewayFlags): Promis
     await drain(server, client, flags.drainTimeout);
     return EXIT_OK;
   });
+}
+
+/** Calls need no director, so only a rejection of the gateway's own certificate counts: the workers reject it too. */
+function isRejected({ registry }: ClusterClient): boolean {
+  return OWN_CERTIFICATE_REJECTED.test(registry.lastError?.message ?? '');
 }
 
 async function loadOptions(file: string | undefined, client: ClusterClient): Promise<Partial<GatewayOptions>> {
@@ -146,6 +156,7 @@ async function drain(server: Server, client: ClusterClient, timeoutMs: number): 
 
 /** Cloud load balancers check `/` by default. */
 const HEALTH_CHECK = /^(?:GET|HEAD) \/(?:livez|readyz)?$/;
+const OWN_CERTIFICATE_REJECTED = /certificate of (?:client \S+|this node) (?:is on the deny list|(?:has )?expired)/;
 /** Time allowed for the request of a client that connected just before the drain. */
 const FIRST_REQUEST_MS = 500;
 /** Time allowed for sending the last responses after their calls have ended. */

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect } from 'chai';
 import { post } from '../../integration/http/support.js';
-import { PUBLIC_API, Sandbox } from './flotilla.js';
+import { PUBLIC_API, Sandbox, until } from './flotilla.js';
 
 const READY = /^flotilla: ready role=gateway id=gateway address=(127\.0\.0\.1:\d+)$/m;
 const SERVICE = `
@@ -62,6 +62,18 @@ describe('flotilla gateway', () => {
     begun.write('host: localhost\r\ncontent-type: application/json\r\ncontent-length: 2\r\n\r\n{}');
     expect((await begun.toArray()).join('')).to.match(/^HTTP\/1.1 200 /);
     expect(await exited).to.include({ code: 0 });
+  });
+
+  it('is alive but not ready while its certificate is revoked', async () => {
+    const gateway = sandbox.start(['gateway', 's.who', '--as', 'revoked', '--listen', '0'], env);
+    const url = `http://${(await gateway.sees(/role=gateway id=revoked address=(\S+)/))[1]}`;
+    const statusOf = async (path: string): Promise<number> => (await fetch(url + path)).status;
+    expect(await sandbox.run(['certs', 'deny', 'revoked'], { env })).to.include({ code: 0 });
+    await until(async () => (await statusOf('/readyz')) === 503);
+    expect([await statusOf('/'), await statusOf('/livez')]).to.deep.equal([503, 200]);
+    await sandbox.run(['certs', 'deny', 'revoked', '--undo'], { env });
+    await until(async () => (await statusOf('/readyz')) === 200);
+    await gateway.signal('SIGTERM');
   });
 
   it('takes options from a module, and needs only the permission to call', async () => {
