@@ -56,8 +56,10 @@ const admissionReplySchema = v.object({
 });
 
 const changeSchema = v.object({
-  /** `add` adds a learner, `promote` makes it a voter once it has caught up, `transfer` makes a voter the leader. */
-  /** `checkLeave` and `checkDisconnect` change nothing: they ask whether a group can do without a voter. */
+  /**
+   * `add` adds a learner, `promote` makes it a voter once it has caught up, `transfer` makes a voter the leader.
+   * `checkLeave` and `checkDisconnect` change nothing: they ask whether a group can do without a voter.
+   */
   action: v.picklist(['add', 'promote', 'demote', 'remove', 'transfer', 'checkLeave', 'checkDisconnect']),
   node: nodeIdSchema,
   /** The address at which the added director will listen, if known. */

@@ -179,7 +179,12 @@ function adviseRotation(certificate: CertificateInfo | undefined): void {
 }
 
 /** Changes the file last, because nodes that use it would enforce a denial that the directors reject. */
-async function revoke(fingerprint: string, note: string, holder: string | undefined, flags: DenyFlags) {
+async function revoke(
+  fingerprint: string,
+  note: string,
+  holder: string | undefined,
+  flags: DenyFlags,
+): Promise<{ added: boolean }> {
   await updateCluster(flags, (admin) => admin.denyCertificate(fingerprint, note, ADMIN_TIMEOUT), holder);
   try {
     return { added: addToDenyList(flags.certs, fingerprint, note) };
@@ -190,7 +195,7 @@ async function revoke(fingerprint: string, note: string, holder: string | undefi
 }
 
 /** Changes the file first, because its entry may prevent the connection, and restores it if the request fails. */
-async function readmit(fingerprint: string, flags: DenyFlags) {
+async function readmit(fingerprint: string, flags: DenyFlags): Promise<{ removed: boolean }> {
   const file = denyFileOf(flags.certs);
   const before = readDenyList(flags.certs).includes(fingerprint) ? readFileSync(file) : undefined;
   const removed = removeFromDenyList(flags.certs, fingerprint);
@@ -204,7 +209,11 @@ async function readmit(fingerprint: string, flags: DenyFlags) {
 }
 
 /** @param holder is not asked if it is a director, because the denial disconnects it */
-async function updateCluster(flags: DenyFlags, request: (admin: ClusterAdmin) => Promise<void>, holder?: string) {
+async function updateCluster(
+  flags: DenyFlags,
+  request: (admin: ClusterAdmin) => Promise<void>,
+  holder?: string,
+): Promise<void> {
   if (flags.local) return;
   try {
     await withAdmin(flags, request, holder);

@@ -82,16 +82,12 @@ async function runGateway(names: readonly string[], flags: GatewayFlags): Promis
     const listener = toNodeListener(
       createGateway(client, { logger, drainSignal, ...given, services, hosts, origins, jobs }),
     );
+    const passes = (probe?: string): boolean => !drainSignal.aborted && (probe === '/livez' || !isRejected(client));
     const server = createServer(SERVER_OPTIONS, (request, response) => {
       // A load balancer must not send further requests on the connections that are still open.
       response.once('close', () => drainSignal.aborted && request.socket.end());
       if (!HEALTH_CHECK.test(`${request.method} ${request.url}`)) listener(request, response);
-      else
-        response
-          .writeHead(drainSignal.aborted || (request.url !== '/livez' && isRejected(client)) ? 503 : 200, {
-            connection: 'close',
-          })
-          .end();
+      else response.writeHead(passes(request.url) ? 200 : 503, { connection: 'close' }).end();
     });
     closeUnusedConnections(server, drainSignal);
     const address = await listenOn(server, parseAddress(flags.listen), `--listen ${flags.listen}`);

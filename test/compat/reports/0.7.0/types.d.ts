@@ -1055,6 +1055,7 @@ interface ClusterStatus {
         readonly id: string;
         readonly address: string;
         readonly agoMs: number;
+        readonly rejection?: string;
     }[] | undefined;
     readonly metadata?: MetadataStatus | undefined;
     readonly missing?: readonly {
