@@ -121,6 +121,22 @@ onBothTransports('a client', (world) => {
     }
   });
 
+  it('ignores the streams of an unknown method, and closes a connection whose count of streams is truncated', async () => {
+    const channel = setUp((server) => {
+      server.greet = (control) => write(control.stream, ack({ methods: ['target.feed'] }));
+    });
+    const call = client.ask(1);
+    const { stream, callId } = await sent(FRAME.REQUEST);
+    await world().until('the hello', () => channel.state === 'ready');
+    const counts = [0, 7].map((method) => frame(FRAME.STREAMS, 0, method, Buffer.of(0, 0, 0, 3)));
+    write(stream.stream, Buffer.concat([...counts, reply(callId, 2)]));
+    expect(await world().run(call)).to.equal(2);
+    expect([...(channel.peerStreams ?? [])]).to.deep.equal([['target.feed', 3]]);
+
+    write(stream.stream, frame(FRAME.STREAMS, 0, 0, Buffer.of(0, 3)));
+    await closedWith(CLOSE_CODES.PROTOCOL_VIOLATION);
+  });
+
   it('ends all its calls when a lane ends', async () => {
     for (const act of ['end', 'reset', 'stop'] as const) {
       const channel = setUp();
