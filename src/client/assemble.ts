@@ -119,7 +119,7 @@ export function assembleClient(
   const waiting = new WaitingCalls(clock);
   const reserve: Reserve<RemoteWorker> = { seek: (route, subset) => workers.seek(route, subset) };
   const subsets = subsetOptions(options, options.warmMax);
-  const router = new Router<RemoteWorker>(strategyOf(options), random, () => workers.list(), reserve, subsets);
+  const router = new Router<RemoteWorker>(strategyOf(options), random, () => workers.list(), reserve, subsets, clock);
   const queue = new CallQueue({
     router,
     clock,

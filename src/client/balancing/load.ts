@@ -1,5 +1,5 @@
 /** The definition of a worker's load, for the built-in strategies and the queue. */
-import { Tally } from '../../base/index.js';
+import { type Clock, Tally } from '../../base/index.js';
 
 /** The figures of a `Candidate` from which its load follows. */
 interface LoadFigures {
@@ -29,7 +29,7 @@ export class OpenStreams {
 
   /** @param reported the streams of all clients by method, as the worker has reported them */
   update(reported: ReadonlyMap<string, number>): void {
-    this.others = 0;
+    this.forgetOthers();
     for (const [method, count] of reported) {
       const others = Math.max(count - this.ownByMethod.of(method), 0);
       this.othersByMethod.set(method, others);
@@ -39,8 +39,18 @@ export class OpenStreams {
 
   forgetOthers(): void {
     this.others = 0;
-    this.othersByMethod.clear();
+    if (this.othersByMethod.size > 0) this.othersByMethod.clear();
   }
+}
+
+/** A worker's recent failures of one method. */
+interface Failures {
+  /** A moving average of its outcomes, from 0 (successes) to 1 (failures). */
+  rate: number;
+  readonly failedMs: number;
+  /** How long after the last one the failures lower its health. */
+  readonly memoryMs: number;
+  hasSucceeded: boolean;
 }
 
 /**
@@ -48,19 +58,24 @@ export class OpenStreams {
  *
  * A worker that fails calls immediately has none in flight, and would attract all of them ("Site Reliability Engineering",
  * chapter 20). So its load is divided by its health, which falls when it fails this method more often than the others do.
- * Failures age with the calls that are placed, not with time: calls may be minutes apart, and then take an hour.
+ * Failures fade with the calls that are placed, and expire when there are none.
  */
 export class MethodLoad {
   /** Whether the method has a stream of replies. */
   isStream = false;
   private readonly method: string;
-  /** A moving average of each worker's outcomes, from 0 (successes) to 1 (failures). Negligible ones are removed. */
-  private readonly failureRates = new Map<LoadFigures, number>();
+  private readonly clock: Pick<Clock, 'nowMs'>;
+  /** Negligible ones are removed. */
+  private readonly failures = new Map<LoadFigures, Failures>();
+  /** The workers among which the last call was placed. */
+  private candidates: readonly LoadFigures[] = [];
   /** The failure rate of the workers that complete calls, which is therefore no single worker's fault. */
   private commonRate = 0;
 
-  constructor(method: string) {
+  /** @param clock is needed only if failures are counted */
+  constructor(method: string, clock: Pick<Clock, 'nowMs'> = { nowMs: () => 0 }) {
     this.method = method;
+    this.clock = clock;
   }
 
   /** The calls like the new one, including itself, per unit of weight and health. Other calls only break ties. */
@@ -83,31 +98,63 @@ export class MethodLoad {
 
   /** From 1 for a worker whose failures may be chance, down to 0 for one that should get no call if another can take it. */
   healthOf(worker: LoadFigures): number {
-    if (this.failureRates.size === 0) return 1;
-    const ownRate = ((this.failureRates.get(worker) ?? 0) - this.commonRate) / (1 - this.commonRate);
+    if (this.failures.size === 0) return 1;
+    const ownRate = (this.rateOf(worker) - this.commonRate) / (1 - this.commonRate);
     return Math.min(Math.max(2 - ownRate / CHANCE_RATE, 0), 1);
   }
 
-  onSuccess(worker: LoadFigures): void {
-    const rate = this.failureRates.get(worker) ?? 0;
-    this.commonRate += COMMON_WEIGHT * (rate - this.commonRate);
-    if (rate > 0) this.failureRates.set(worker, rate - this.outcomeWeight * rate);
+  /** Call this before each choice of a worker. */
+  onPick(candidates: readonly LoadFigures[]): void {
+    this.candidates = candidates;
+    this.age(1 / Math.max(candidates.length, 1));
   }
 
-  /** Counts a failure that is the worker's fault. */
+  onSuccess(worker: LoadFigures): void {
+    if (this.endsCommonOutage(worker)) for (const each of this.candidates) this.failures.delete(each);
+    const rate = this.rateOf(worker);
+    this.commonRate += COMMON_WEIGHT * (rate - this.commonRate);
+    const failures = this.failures.get(worker);
+    if (failures === undefined) return;
+    failures.rate = rate - this.outcomeWeight * rate;
+    failures.hasSucceeded = true;
+  }
+
+  /**
+   * Counts a failure that is the worker's fault. Calls may be minutes apart, and then take an hour, so the memory grows with the
+   * time between consecutive failures. Otherwise each such call would find them expired, and the worker idle.
+   */
   onFailure(worker: LoadFigures): void {
-    const rate = this.failureRates.get(worker) ?? 0;
-    this.failureRates.set(worker, rate + this.outcomeWeight * (1 - rate));
+    const failedMs = this.clock.nowMs();
+    const last = this.failures.get(worker);
+    const isConsecutive = last !== undefined && !last.hasSucceeded;
+    const memoryMs = isConsecutive ? Math.max(last.memoryMs, 2 * (failedMs - last.failedMs)) : MEMORY_MS_MIN;
+    const before = isConsecutive ? last.rate : this.rateOf(worker);
+    const rate = before + this.outcomeWeight * (1 - before);
+    this.failures.set(worker, { rate, failedMs, memoryMs, hasSucceeded: false });
   }
 
   /** Lets the failures fade, so that their workers are tried again. In one round, each worker could have got one call. */
   age(rounds: number): void {
-    if (this.failureRates.size === 0) return;
+    if (this.failures.size === 0) return;
     const factor = Math.exp(-rounds / MEMORY_ROUNDS);
-    for (const [worker, rate] of this.failureRates) {
-      if (rate > NEGLIGIBLE_RATE) this.failureRates.set(worker, rate * factor);
-      else this.failureRates.delete(worker);
+    for (const [worker, failures] of this.failures) {
+      if (failures.rate > NEGLIGIBLE_RATE) failures.rate *= factor;
+      else this.failures.delete(worker);
     }
+  }
+
+  private rateOf(worker: LoadFigures): number {
+    const failures = this.failures.get(worker);
+    if (failures === undefined) return 0;
+    const { rate, failedMs, memoryMs } = failures;
+    return this.clock.nowMs() < failedMs + memoryMs ? rate : Math.min(rate, CHANCE_RATE);
+  }
+
+  /** If all workers were failing, the first that succeeds is no better than those that have not had a call since. */
+  private endsCommonOutage(succeeded: LoadFigures): boolean {
+    const isFailing = (worker: LoadFigures): boolean => this.healthOf(worker) < 1;
+    const { candidates } = this;
+    return isFailing(succeeded) && candidates.length > 1 && candidates.every(isFailing);
   }
 
   /** The weight of the latest outcome in a failure rate. The more common failures are, the less one of them means. */
@@ -121,5 +168,6 @@ const COMMON_WEIGHT = 1 / 32;
 const CHANCE_RATE = 0.3;
 const NEGLIGIBLE_RATE = 0.01;
 const MEMORY_ROUNDS = 48;
+const MEMORY_MS_MIN = 10_000;
 /** If all workers fail, their in-flight calls still decide. */
 const HEALTH_MIN = 1e-6;

@@ -1,7 +1,7 @@
-import type { Random } from '../../base/index.js';
+import type { Clock, Random } from '../../base/index.js';
 import { advertisedDefinition, type WorkerRecord } from '../../registry/index.js';
 import type { ClusterCallOptions, MethodRef } from '../../rpc/index.js';
-import type { MethodLoad } from './load.js';
+import { MethodLoad } from './load.js';
 import {
   describesMethod,
   isHealthy,
@@ -32,6 +32,7 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
   private readonly source: () => readonly L[];
   private readonly reserve: Reserve<L> | undefined;
   private readonly subsetOptions: SubsetOptions | undefined;
+  private readonly clock: Clock | undefined;
   private readonly subsets = new WeakMap<WorkerRoute<L>, Subset<L>>();
   private policy: SubsetPolicy<L> | undefined;
   private workers: readonly L[] | undefined;
@@ -42,6 +43,7 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
   /**
    * @param source returns all workers to choose from
    * @param reserve asked when a route needs more workers than those that are alive
+   * @param clock needed if the outcomes of calls are reported
    */
   constructor(
     strategy: Strategy,
@@ -49,11 +51,13 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
     source: () => readonly L[],
     reserve?: Reserve<L>,
     subsets?: SubsetOptions,
+    clock?: Clock,
   ) {
     this.strategy = strategy;
     this.source = source;
     this.reserve = reserve;
     this.subsetOptions = subsets;
+    this.clock = clock;
     this.context = {
       random,
       hashKey: undefined,
@@ -88,7 +92,8 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
     let routes = this.routes.get(method);
     if (routes === undefined) {
       if (this.routes.size >= ROUTES_MAX) this.routes.clear();
-      routes = { unfiltered: new Route(method, undefined), filtered: new Map(), ref: undefined, refVersion: -1 };
+      const unfiltered = new Route<L>(method, undefined, new MethodLoad(method, this.clock));
+      routes = { unfiltered, filtered: new Map(), ref: undefined, refVersion: -1 };
       this.routes.set(method, routes);
     }
     let route: Route<L> | undefined = routes.unfiltered;
@@ -229,7 +234,7 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
     subset?: Subset<L>,
   ): L | undefined {
     const { context } = this;
-    load.age(1 / Math.max(workers.length, 1));
+    load.onPick(workers);
     context.load = load;
     context.subset = subset;
     context.hashKey = options?.hashKey;

@@ -34,11 +34,14 @@ export function recordFailure(
   // One overloaded actor says nothing about its worker.
   if (isShed(error) && !error.maybeExecuted && picker?.mode !== 'owner') env.workers.markOverloaded(worker);
   const isExcused = error.reason === 'DEADLINE' && isTimeoutExcused(worker, picker, env.clock.nowMs());
+  // Only this worker gets the calls of a key, so the others might fail them too.
+  const isKeyed = picker?.mode === 'owner' || picker?.call.options?.hashKey !== undefined;
+  const load = isKeyed ? undefined : env.router.loadOf(method.name);
   if (REASONS[error.reason].againstPeer && !isExcused) {
-    if (picker?.isFailureCounted(worker) !== true && isNewFailure(error)) env.workers.countFailure(worker, method.name);
+    if (picker?.isFailureCounted(worker) !== true && isNewFailure(error)) env.workers.countFailure(worker, load);
   } else if (answered) {
     worker.outlier.failures = 0;
-    if (isServerError(error)) env.router.loadOf(method.name)?.onFailure(worker);
+    if (isServerError(error)) load?.onFailure(worker);
   }
   if (error.reason === 'DRAINING') worker.setUnready(unreadyReasonOf(error) ?? worker.unready);
 }

@@ -1,6 +1,7 @@
 import { type NodeId, STALL_MS, sameAddress, type Timer } from '../../base/index.js';
 import type { WorkerChange, WorkerRecord, WorkerTable } from '../../registry/index.js';
 import { ClassLatency, type NodeChannel } from '../../rpc/index.js';
+import type { MethodLoad } from '../balancing/load.js';
 import { isHealthy, type WorkerRoute } from '../balancing/route.js';
 import type { Router } from '../balancing/router.js';
 import type { ClientSizes } from '../balancing/sizes.js';
@@ -155,10 +156,10 @@ export class WorkerSet {
   }
 
   /** Counts a failure that is the worker's fault, and ejects the worker after too many in a row. */
-  countFailure(worker: RemoteWorker, method: string): void {
-    const { outliers, router, clock, logger } = this.deps;
+  countFailure(worker: RemoteWorker, load?: MethodLoad): void {
+    const { outliers, clock, logger } = this.deps;
     // A series counts as load only once. Otherwise the worker would get too few calls to be ejected and reported.
-    if (!outliers.isInSeries(worker.outlier)) router.loadOf(method)?.onFailure(worker);
+    if (!outliers.isInSeries(worker.outlier)) load?.onFailure(worker);
     if (worker.retired || !outliers.countFailure(worker.outlier, this.countInUse(), clock.nowMs())) return;
     worker.refreshStanding();
     this.readmitIfNoneHealthy();

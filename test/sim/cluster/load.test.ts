@@ -114,16 +114,18 @@ describe('the load of a worker that fails calls immediately', () => {
     expect((await pool.shares(400, 8, call))('a1')).to.be.below(0.05);
   });
 
-  it('counts when the calls are seconds apart, and none has ended yet', async () => {
-    const pool = await Pool.start(...FOUR);
-    const app = await pool.connect();
-    pool.errorOf = onlyAt('a1', UNAVAILABLE);
-    const share = await pool.shares(40, 1, async () => {
-      app.query(600_000, { timeoutMs: 0 }).catch(() => undefined);
-      await pause(pool.clock, 2_000);
+  for (const gapMs of [2_000, 20_000]) {
+    it(`counts when the calls are ${gapMs} ms apart, and none has ended yet`, async () => {
+      const pool = await Pool.start(...FOUR);
+      const app = await pool.connect();
+      pool.errorOf = onlyAt('a1', UNAVAILABLE);
+      const share = await pool.shares(40, 1, async () => {
+        app.query(900_000, { timeoutMs: 0 }).catch(() => undefined);
+        await pause(pool.clock, gapMs);
+      });
+      expect(share('a1')).to.be.below(0.2);
     });
-    expect(share('a1')).to.be.below(0.15);
-  });
+  }
 
   it("does not count the caller's own mistakes", async () => {
     const pool = await Pool.start(...FOUR);
@@ -141,6 +143,36 @@ describe('the load of a worker that fails calls immediately', () => {
       const share = await pool.shares(400, 8, () => app.query(20));
       for (const id of FOUR) expect(share(id), `${id} at ${rate}`).to.be.within(0.17, 0.33);
     }
+  });
+
+  it('does not favour the first worker that succeeds after an outage of all', async () => {
+    const pool = await Pool.start(...FOUR);
+    const app = await pool.connect();
+    pool.errorOf = () => UNAVAILABLE;
+    await pool.shares(100, 8, () => app.query(20));
+    pool.errorOf = () => undefined;
+    await pool.shares(3, 1, () => app.query(20));
+    const share = await pool.shares(60, 60, () => app.query(5_000));
+    expect(FOUR.map(share)).to.deep.equal([0.25, 0.25, 0.25, 0.25]);
+  });
+
+  it('expires while no call is made', async () => {
+    const pool = await Pool.start('a1', 'a2');
+    const app = await pool.connect();
+    pool.errorOf = onlyAt('a1', UNAVAILABLE);
+    await pool.shares(40, 40, () => app.query(20));
+    pool.errorOf = () => undefined;
+    await pool.clock.advance(10_000);
+    expect((await pool.shares(40, 40, () => app.query(5_000)))('a1')).to.equal(0.5);
+  });
+
+  it('does not count the failures of a key, which no other worker gets', async () => {
+    const pool = await Pool.start('a1', 'a2');
+    const app = await pool.connect();
+    pool.errorOf = () => new RpcError('RESOURCE_EXHAUSTED', 'the tenant is over its quota');
+    await pool.shares(10, 1, () => app.query(1, { hashKey: 'tenant' }));
+    pool.errorOf = () => undefined;
+    expect((await pool.shares(40, 40, () => app.query(5_000)))('a1')).to.equal(0.5);
   });
 
   it('moves no key, and keeps calls in a zone only while one of its workers completes them', async () => {

@@ -270,7 +270,7 @@ describe('an idempotent call whose connection was lost', () => {
   it('goes to an ejected worker when the others are unreachable', async () => {
     const { cluster, result, first } = calling(2);
     const other = cluster.env.workers.list().find(({ channel }) => channel !== first)!;
-    for (let failure = 0; failure < 5; failure += 1) cluster.env.workers.countFailure(other, '');
+    for (let failure = 0; failure < 5; failure += 1) cluster.env.workers.countFailure(other);
     expect(other.outlier.ejectedUntilMs).to.be.above(500);
     first.lose();
     await cluster.clock.advance(500);
