@@ -14,7 +14,7 @@ import {
 } from '../base/index.js';
 import type { LeaderRoute } from '../metadata/index.js';
 import type { RegistryWatcher } from '../registry/index.js';
-import { type CallOptions, type MethodRef, type NodeChannel, watchSignals } from '../rpc/index.js';
+import { type CallOptions, type MethodRef, type NodeChannel, restoreMessage, watchSignals } from '../rpc/index.js';
 import type { CallEnvironment } from './calls/environment.js';
 
 /**
@@ -53,10 +53,11 @@ export class CurrentDirector implements DirectorCaller {
     const options = { ...given, timeoutMs, idempotent: false };
     if (!this.slots.tryAcquire(method.name)) await this.waitForSlot(method.name, timeoutMs, watchSignals(given));
     const attempts = new Attempts(LEADER_RETRY, this.env.clock.nowMs() + timeoutMs);
+    const nextCopy = copiesOf(method, input);
     try {
       for (;;) {
         try {
-          const reply = await this.attempt(method, input, options, attempts, idempotent);
+          const reply = await this.attempt(method, nextCopy, options, attempts, idempotent);
           this.leaderHeardMs = this.env.clock.nowMs();
           return reply;
         } catch (thrown) {
@@ -75,14 +76,14 @@ export class CurrentDirector implements DirectorCaller {
   /** One attempt of {@link leader}. */
   private attempt(
     method: MethodRef,
-    input: unknown,
+    nextCopy: () => unknown,
     options: CallOptions,
     attempts: Attempts,
     isIdempotent: boolean,
   ): Promise<unknown> {
     const send = (channel: NodeChannel, ownerSignal?: AbortSignal): Promise<unknown> =>
-      channel.unary(method, input, { ownerSignal, ...this.withTimeLeft(attempts, options) });
-    const operation = method.name.slice(method.name.lastIndexOf('.') + 1);
+      channel.unary(method, nextCopy(), { ownerSignal, ...this.withTimeLeft(attempts, options) });
+    const operation = operationOf(method);
     if (POLLS.includes(operation)) return send(this.director(), this.watcher.leaving);
     if (!isIdempotent || !MOVABLE.includes(operation) || this.watcher.closed.aborted) return send(this.director());
     let isMoved = false;
@@ -194,6 +195,19 @@ export class CurrentDirector implements DirectorCaller {
     if (options.timeoutMs === undefined || options.timeoutMs === 0) return options;
     return { ...options, timeoutMs: Math.max(1, deadlineMs - this.env.clock.nowMs()) };
   }
+}
+
+function operationOf({ name }: MethodRef): string {
+  return name.slice(name.lastIndexOf('.') + 1);
+}
+
+/** Returns the input for each sending of a request. A submit's copies are numbered, so that the leader can ignore a late one. */
+function copiesOf(method: MethodRef, input: unknown): () => unknown {
+  let sent = 0;
+  return () => {
+    const copy = sent++;
+    return copy > 0 && operationOf(method) === 'submit' ? { ...(restoreMessage(input) as object), copy } : input;
+  };
 }
 
 function noLeader(cause: RpcError, { maybeExecuted }: Attempts): RpcError {

@@ -26,6 +26,8 @@ export interface LeaderReply {
   readonly term: number;
   /** `HOST:PORT` of all directors. */
   readonly directors: readonly string[];
+  /** Set since 0.7.0, whose leaders ignore the late copy of a job request that has moved to another director. */
+  readonly ignoresLateCopies?: boolean | undefined;
 }
 
 /**

@@ -60,6 +60,7 @@ export {
   encodeFor,
   endCapture,
   isSmallMessage,
+  restoreMessage,
 } from './messages/encoding.js';
 export { BackgroundCompressor, type CompressionPolicy, readPayload } from './messages/payload.js';
 export { isReopenable, reopenable } from './messages/reopenable.js';

@@ -1,7 +1,6 @@
 import { type Clock, Tally } from '../../base/index.js';
 import { fromBytes, type JobRef, type StampedRef, type Submitter, toBytes } from '../protocol/messages.js';
 import { hasEnded, type JobSettings } from '../protocol/status.js';
-import { AnsweredSubmits } from './answered-submits.js';
 import { ChildIndex } from './child-index.js';
 import { FamilyStore } from './family-store.js';
 import { digestOf } from './input-digest.js';
@@ -27,6 +26,7 @@ import {
 } from './record.js';
 import { decodeRecord, encodeRecord } from './record-codec.js';
 import { haveSameLimits, type RetentionRule, rulesAfter } from './retention.js';
+import { SubmitCopies } from './submit-copies.js';
 
 /** All jobs. Every change goes through it, which keeps the store, the indexes and the quota consistent. */
 export class JobTable {
@@ -39,7 +39,7 @@ export class JobTable {
     (child) => this.release(child),
   );
   readonly families: FamilyStore;
-  readonly answered: AnsweredSubmits;
+  readonly copies: SubmitCopies;
   /** Called when a job gets its first unfinished descendant, and when the last one ends. */
   onChildrenChange: ((parent: JobEntry) => void) | undefined;
   bytes = 0;
@@ -56,7 +56,7 @@ export class JobTable {
   constructor(journal: Journal, clock: Clock) {
     this.journal = journal;
     this.families = new FamilyStore(this, clock);
-    this.answered = new AnsweredSubmits(clock);
+    this.copies = new SubmitCopies(clock);
   }
 
   /** Builds the indexes from the store. */
@@ -185,7 +185,7 @@ export class JobTable {
   remove(entry: JobEntry, isRequested: boolean): void {
     if (entry.asParent !== undefined) entry.asParent.wasRemoved = isRequested;
     const record = this.read(entry);
-    if (isRequested) this.answered.add(entry, record.requestId);
+    if (isRequested) this.copies.onRemoved(entry, record.requestId);
     this.journal.set(
       [recordKey(entry), undefined],
       ...inputDeletion(entry, record),

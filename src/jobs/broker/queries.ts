@@ -162,7 +162,8 @@ export class Queries {
     if (isBrief && entry.state === 'succeeded') return { at, output: this.table.messageOf(entry, record) };
     const status = statusFor(peer, entry, record);
     if (entry.state === 'succeeded') return { at, status, output: this.table.messageOf(entry, record) };
-    return { at, status, ...this.claims.running.get(entry)?.progress };
+    const progress = this.claims.running.get(entry)?.progress;
+    return { at, status, ...(progress && { output: progress.output, seen: progress.seen }) };
   }
 
   private onReadByParent(ref: StampedRef): void {

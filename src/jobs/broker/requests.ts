@@ -115,6 +115,7 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
     jobs: list(submission, LIMITS.jobsPerRequestMax),
     transaction: v.optional(message),
     requestId: v.optional(count),
+    copy: v.optional(count),
     parent: v.optional(v.object({ method, id, token })),
     withStamps: v.optional(v.boolean()),
   }),
@@ -181,6 +182,7 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
   }),
   report: v.object({
     instance: token,
+    sequence: v.optional(count),
     reports: list(report, LIMITS.jobsPerRequestMax),
     checks: v.optional(list(v.object({ token, permissions }), LIMITS.jobsPerRequestMax)),
     ready: list(method, LIMITS.jobMethodsMax),

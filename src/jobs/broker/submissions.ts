@@ -57,6 +57,7 @@ export class Submissions {
     const { table, families, duplicates } = this;
     const { method, jobs, transaction } = request;
     for (let wait = this.obstacle(method, jobs); wait !== undefined; wait = this.obstacle(method, jobs)) await wait;
+    if (!table.copies.admit(request)) throw RpcError.of('CANCELLED_BY_CALLER', 'the client has sent this submit again');
     const attempt = request.parent && families.attemptOf(request.parent, peer);
     if (attempt !== undefined) this.quota.checkWrite();
     const origin = this.originOf(request, peer, headers, attempt);
@@ -72,7 +73,6 @@ export class Submissions {
     if (bytes > 0) this.quota.checkSubmit(account, bytes, attempt !== undefined);
     if (fresh.length > 0) checkFilters(queue, jobs);
 
-    for (const { job } of [...existing, ...conflicts]) table.answered.add(job, request.requestId);
     for (const { job } of replaced) table.remove(job, job.asChild?.parent?.wasRemoved === true);
     // Before the transaction, so that these jobs do not expire during its commit.
     if (attempt === undefined) duplicates.shareWithClient(shared, peer, account);
@@ -151,7 +151,7 @@ export class Submissions {
       }
       inputs.set(id, input);
       const job = queue.entries.get(id);
-      if (job === undefined && isIdentified && this.table.answered.has({ method, id }, requestId)) {
+      if (job === undefined && isIdentified && this.table.copies.wasRemoved({ method, id }, requestId)) {
         sorted.areNew.push(true);
         continue;
       }

@@ -21,7 +21,7 @@ export interface Claim {
   isSent: boolean;
   /** Whether its job has children that have not ended. */
   isParent: boolean;
-  progress: { readonly output: Uint8Array; readonly seen: string } | undefined;
+  progress: { readonly output: Uint8Array; readonly sequence: number; readonly seen: string } | undefined;
 }
 
 /** What the leader knows about one worker process. */

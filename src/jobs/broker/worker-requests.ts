@@ -73,7 +73,8 @@ export class WorkerRequests {
     return { session, start, stop, lost, parents: [...link.parents], sleep };
   }
 
-  async report({ instance, reports, checks = [], ready }: ReportRequest, peer: CallPeer): Promise<ReportReply> {
+  async report(request: ReportRequest, peer: CallPeer): Promise<ReportReply> {
+    const { instance, sequence = 0, reports, checks = [], ready } = request;
     const { journal } = this.table;
     const link = this.links.byName.get(`${peer.id} ${instance}`);
     link?.polls.onReport(this.deps.clock.nowMs());
@@ -88,7 +89,7 @@ export class WorkerRequests {
       const { record } = claim;
       if (report.permissions !== undefined)
         record.permissions = withPermissions(record.permissions, report.permissions);
-      if (report.type === 'progress') this.onProgress(claim, report.output);
+      if (report.type === 'progress') this.onProgress(claim, report.output, sequence);
       else if (this.claims.isCurrent(claim) && !this.quota.allowsOutcomes()) postponed.push(report.token);
       else this.onEnd(claim, report);
     }
@@ -156,8 +157,9 @@ export class WorkerRequests {
     if (this.quota.allowsOutcomes()) this.table.update(entry, record, {});
   }
 
-  private onProgress(claim: Claim, output: Uint8Array): void {
-    claim.progress = { output, seen: this.links.uniqueName() };
+  private onProgress(claim: Claim, output: Uint8Array, sequence: number): void {
+    if (sequence < (claim.progress?.sequence ?? 0)) return;
+    claim.progress = { output, sequence, seen: this.links.uniqueName() };
     this.table.notify(claim.entry);
   }
 

@@ -78,6 +78,8 @@ export interface SubmitRequest {
   readonly transaction?: Uint8Array | undefined;
   /** A random number, so that a request that is repeated after a lost reply is not reported as its own duplicate. */
   readonly requestId?: number | undefined;
+  /** How often the client has sent this request before. */
+  readonly copy?: number | undefined;
   readonly parent?: ParentRef | undefined;
   /** Asks for the stamps of a parent's children. A 0.5.0 leader ignores it. */
   readonly withStamps?: boolean | undefined;
@@ -245,6 +247,8 @@ export function identityOf([role, id, fingerprint, notAfterMs, ...organizations]
 
 export interface ReportRequest {
   readonly instance: string;
+  /** Grows with each request, so that the leader can ignore the progress in a late copy. */
+  readonly sequence?: number | undefined;
   readonly reports: readonly AttemptReport[];
   /** The running attempts whose handlers have checked further permissions. */
   readonly checks?: readonly ReportBase[] | undefined;

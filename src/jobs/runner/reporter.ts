@@ -19,6 +19,7 @@ export class Reporter implements AttemptListener {
   private readonly checks = new Map<string, ReportBase>();
   private readonly ready = new Set<string>();
   private isReporting = false;
+  private sequence = 0;
   private batchBytes = BATCH_BYTES;
 
   /** @param onAcknowledged called when the leader has stored the final report of an attempt */
@@ -74,7 +75,7 @@ export class Reporter implements AttemptListener {
     this.ready.clear();
     const { postponed } = await client
       .service(JobService)
-      .report({ instance, reports, checks, ready }, { signal: this.closed })
+      .report({ instance, sequence: ++this.sequence, reports, checks, ready }, { signal: this.closed })
       .catch((thrown: unknown) => this.replaceRejected(reports, RpcError.from(thrown)));
     for (const check of checks) {
       if (this.checks.get(check.token) === check) this.checks.delete(check.token);

@@ -28,7 +28,8 @@ export function implementMetadata(deps: MetadataHandlersDependencies): Implement
   const nameDirectors = (): LeaderReply => {
     const { leader, term } = store.group.leadership;
     const address = leader === undefined ? undefined : deps.addressOf(leader);
-    return { ...(address === undefined ? {} : { leader: address }), term, directors: deps.directors() };
+    const directors = deps.directors();
+    return { ...(address === undefined ? {} : { leader: address }), term, directors, ignoresLateCopies: true };
   };
   return implement(MetadataService, {
     execute: (request, context) => {

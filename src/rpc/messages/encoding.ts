@@ -2,7 +2,7 @@
 import { INTERNAL_PREFIX } from '../service.js';
 import { CapturedMessage, type EncodedMessage } from '../wire/captured-message.js';
 import { DIALECT, type Dialect } from '../wire/marks.js';
-import { countedBytes, encodeMessage, encodeTranslated } from '../wire/message.js';
+import { countedBytes, decodeMessage, encodeMessage, encodeTranslated } from '../wire/message.js';
 import { packedSizeMax } from '../wire/packed-format.js';
 import { decodePacked } from './packed-decoder.js';
 import { encodePacked } from './packed-encoder.js';
@@ -69,6 +69,13 @@ export function captureMessage(value: unknown, method: NamedMethod, name = 'inpu
   // A message that was already captured is ended by whoever began its capture.
   if (message !== value) endCapture(message);
   return message;
+}
+
+/** Returns the value of a result of {@link captureMessage}, or a value that was never captured. */
+export function restoreMessage(message: unknown): unknown {
+  if (!(message instanceof CapturedMessage)) return message;
+  const { bytes, start, end } = asMessagePack(message, 'input');
+  return decodeMessage(bytes, start, end);
 }
 
 /** Like {@link captureMessage}, for many messages that arrive slowly. Each small one would otherwise keep another slab alive. */

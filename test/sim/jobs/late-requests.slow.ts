@@ -1,4 +1,10 @@
 import { expect } from 'chai';
+import { pause } from '../../../src/base/index.js';
+import type { NodeClient } from '../../../src/client/index.js';
+import { defineService, implement, serverStream } from '../../../src/index.js';
+import { JobBroker } from '../../../src/jobs/broker/index.js';
+import { jobs } from '../../../src/jobs/index.js';
+import { RpcChannel } from '../../../src/rpc/index.js';
 import { type Watching, watching } from './watched-director.js';
 
 /** The ways in which a follower holds a request back, and delivers it later. */
@@ -36,6 +42,22 @@ for (const [delay, hold] of Object.entries(DELAYS)) {
       expect(setup.warnings.join()).not.to.include('transaction');
       expect(await run(work.once({}, { id: 'named' }))).to.include({ isDuplicate: false });
       expect(await run(operator.once.list())).to.have.length(1);
+    });
+
+    it('store nothing after a submit has failed', async () => {
+      const setup = await watching('follower');
+      const { client, work, direct, run, advance } = setup;
+      const operator = direct();
+      await run(client.metadata.put('lock', 'held'));
+      hold(setup, true);
+      const transaction = { if: [{ key: 'lock', exists: false }], do: [{ put: 'order', value: 'paid' }] };
+      const error = await run(work.once({}, { transaction }).catch((thrown: unknown) => thrown));
+      expect(error).to.include({ reason: 'JOB_CONDITION_FAILED' });
+      await run(client.metadata.delete('lock'));
+      hold(setup, false);
+      await advance(4_000);
+      expect(await run(operator.once.list())).to.deep.equal([]);
+      expect(await run(client.metadata.get('order'))).to.equal(undefined);
     });
 
     it('undo no later submit or change of settings', async () => {
@@ -107,4 +129,84 @@ describe('the submits of one client', () => {
       expect(stored.map(({ id }) => id)).to.deep.equal(submitted.map(({ id }) => id));
     });
   }
+});
+
+describe('a request that is sent again', () => {
+  const { handle } = JobBroker.prototype;
+  const { begin } = RpcChannel.prototype;
+  afterEach(() => {
+    JobBroker.prototype.handle = handle;
+    RpcChannel.prototype.begin = begin;
+  });
+
+  it('stores its job if the duplicate that its first copy has found is gone', async () => {
+    const { watched, work, direct, kill, run, advance } = await watching('follower');
+    const operator = direct();
+    await run(operator.once({}, { id: 'x' }));
+    JobBroker.prototype.handle = function (...args) {
+      JobBroker.prototype.handle = handle;
+      kill(watched);
+      return handle.apply(this, args);
+    };
+    const submit = work.once({}, { id: 'x' });
+    await advance(300);
+    await run(operator.once.get('x').remove());
+    expect(await run(submit)).to.include({ isDuplicate: false });
+    expect(await run(operator.once.list())).to.have.length(1);
+  });
+
+  it('leaves a substitute that leads but is out of reach', async () => {
+    const { cluster, client, directors, leader, watched, work, run, durationMs } = await watching('follower');
+    const { address } = cluster.endpoint(client);
+    const other = directors.find((director) => director !== watched && director !== leader())!;
+    cluster.network.cut(address, other.address);
+    cluster.pause(watched);
+    await run(work.once({}));
+    cluster.resume(watched);
+    cluster.network.cut(address, leader()!.address);
+    expect(await run(durationMs(work.once({})))).to.be.below(3_000);
+  });
+
+  it('does not move to a director whose leader would execute the late copy', async () => {
+    const { cluster, watched, work, run, durationMs } = await watching('follower');
+    RpcChannel.prototype.begin = function (method, input, options, settle) {
+      const resolve = (reply: unknown) => settle.resolve({ ...(reply as object), ignoresLateCopies: undefined });
+      const asBefore = { resolve, reject: settle.reject.bind(settle) };
+      begin.call(this, method, input, options, method.name === 'flotilla.metadata.leader' ? asBefore : settle);
+    };
+    cluster.pause(watched);
+    cluster.clock.setTimer(2_000, () => cluster.resume(watched));
+    expect(await run(durationMs(work.once({})))).to.be.at.least(2_000);
+  });
+
+  it("does not set a job's progress back", async () => {
+    const { cluster, directors, work, lead, setLinks, start, run, advance } = await watching('follower');
+    const Video = defineService('video', { encode: serverStream<null, number>({ idempotent: true }) });
+    async function* encode() {
+      await pause(cluster.clock, 2_100);
+      for (let percent = 10; percent < 100; percent += 10) {
+        yield percent;
+        await pause(cluster.clock, 200);
+      }
+      await pause(cluster.clock, 20_000);
+    }
+    const worker = start(1, [implement(Video, { encode })]);
+    await run(work.safe({}));
+    await advance(1_000);
+    const { id } = await run((worker as unknown as { readonly jobClient: NodeClient }).jobClient.client.status());
+    const polled = directors.find((director) => director.id === id)!;
+    const other = directors.find((director) => director !== polled)!;
+    await lead(other);
+    const job = await run(
+      jobs(cluster.client('c2', directors.indexOf(other) + 1))
+        .service(Video)
+        .encode(null),
+    );
+    await advance(2_000);
+    setLinks('cut', polled);
+    await advance(2_100);
+    setLinks('heal', polled);
+    await advance(5_000);
+    expect(await run(job.status())).to.include({ progress: 90 });
+  });
 });

@@ -245,7 +245,10 @@ export class LeaderRoute {
         this.onLeaderReply(asked, reply);
         if (silent === this.selector.leader && silent.channel.state !== 'ready') this.selector.avoidAsLeader(silent);
         if (silent !== this.selector.leader) silent.abandon(`${this.selector.leader.address} is used instead`);
-        if (silent.isSuspected && !asked.isSuspected && silent !== this.selector.leader) this.replace(silent, asked);
+        // A silent leader may be slow, but a substitute may also be out of this client's reach.
+        const mayLeave = silent !== this.selector.leader || silent === this.substitute?.director;
+        const isSafe = (reply as Partial<LeaderReply> | undefined)?.ignoresLateCopies === true;
+        if (silent.isSuspected && !asked.isSuspected && mayLeave && isSafe) this.replace(silent, asked);
       },
       reject: () => {
         this.isAskingForLeader = false;
