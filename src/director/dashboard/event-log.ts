@@ -38,6 +38,10 @@ export class EventLog {
   private seen: EventView[] = [];
   private seenCount = 0;
   private known = new Set<StoredEvent>();
+  /** What the cluster has just stored and this director has not seen yet, because gossip may be slower than the log. */
+  private unseen: StoredEvent[] = [];
+  /** What this director saw during a long time without a leader. The next leader may have been paused or down then. */
+  private unshared: EventView[] = [];
   private readonly stops: readonly (() => void)[];
   /** Whether another director is the leader. */
   private isFollowing = false;
@@ -63,7 +67,10 @@ export class EventLog {
   /** The stored cluster events and those that are still to be stored, newest first. */
   latest(): readonly EventView[] {
     const stored = [...this.known].map((event) => ({ ...event, id: `c${event.number}` }));
-    return [...stored, ...this.unstored().reverse()].sort((a, b) => b.atMs - a.atMs).slice(0, EVENTS_MAX);
+    const isStored = ({ text, atMs }: EventView): boolean =>
+      stored.some((event) => event.text === text && Math.abs(event.atMs - atMs) < OVERLAP_MS);
+    const own = [...this.unshared.filter((event) => !isStored(event)), ...this.unstored()];
+    return [...stored, ...own.reverse()].sort((a, b) => b.atMs - a.atMs).slice(0, EVENTS_MAX);
   }
 
   /** Stores the current batch, whose times a restart could not restore. Without a quorum, it gives up quickly. */
@@ -84,15 +91,25 @@ export class EventLog {
   private onLeadership(): void {
     const { cluster, clock } = this.deps;
     const { leader, isLeading } = cluster.metadata.group.leadership;
+    const isFollowing = leader !== undefined && !isLeading;
+    const isRecent = ({ atMs }: EventView): boolean => atMs >= clock.wallMs() - OVERLAP_MS;
+    if (isFollowing)
+      this.unshared = [...this.unshared, ...this.unstored().filter((event) => !isRecent(event))].slice(-EVENTS_MAX);
     // The last leader may have failed before it could write its last events.
-    if (this.isFollowing) this.seen = this.seen.filter(({ atMs }) => atMs >= clock.wallMs() - OVERLAP_MS);
-    this.isFollowing = leader !== undefined && !isLeading;
+    if (this.isFollowing || isFollowing) this.seen = this.seen.filter(isRecent);
+    this.isFollowing = isFollowing;
     if (isLeading) this.task.trigger(BATCH_MS);
   }
 
   private add(type: EventView['type'], text: string): void {
+    const atMs = this.deps.clock.wallMs();
+    const at = this.unseen.findIndex((event) => event.text === text && event.atMs >= atMs - OVERLAP_MS);
+    if (at >= 0) {
+      this.unseen.splice(at, 1);
+      return;
+    }
     this.seenCount += 1;
-    this.seen.push({ id: String(this.seenCount), atMs: this.deps.clock.wallMs(), type, text });
+    this.seen.push({ id: String(this.seenCount), atMs, type, text });
     if (this.seen.length > EVENTS_MAX) this.seen.shift();
     // Each trigger postpones the write, so only the first event of a batch may schedule it.
     if (this.unstored().length === 1) this.task.trigger(BATCH_MS);
@@ -101,10 +118,13 @@ export class EventLog {
   /** A newly stored event replaces only the closest one with its text, because the same thing may have happened again. */
   private onStored(): void {
     const stored = new Set(this.stored.records.values());
-    for (const { text, atMs } of [...stored].filter((event) => !this.known.has(event))) {
+    this.unseen = this.unseen.filter((event) => stored.has(event));
+    for (const added of [...stored].filter((event) => !this.known.has(event))) {
+      const { text, atMs } = added;
       const same = this.seen.filter((event) => event.text === text);
       const [closest] = same.sort((a, b) => Math.abs(a.atMs - atMs) - Math.abs(b.atMs - atMs));
       if (closest !== undefined) this.seen.splice(this.seen.indexOf(closest), 1);
+      else if (this.isFollowing) this.unseen.push(added);
     }
     this.known = stored;
   }

@@ -113,6 +113,35 @@ describe('the events of a cluster', () => {
     }
   });
 
+  it('appear once if a follower sees them after they were stored, and then leads', async () => {
+    const world = new World();
+    const [d1, d2] = [world.cluster.join('d1'), world.cluster.join('d2')];
+    const [leader, follower] = [world.logOf(d1), world.logOf(d2)];
+    const leftMs = world.clock.wallMs();
+    world.apply(LEFT, d1);
+    await world.clock.advance(2_000);
+    world.apply(LEFT, d2);
+    world.cluster.lead(d2);
+    await world.clock.advance(2_000);
+    expect(departures(follower)).to.deep.equal([leftMs]);
+    for (const log of [leader, follower]) log.close();
+  });
+
+  it('keep an outage that only a follower of the next leader has seen', async () => {
+    const world = new World();
+    const [d1, d2] = [world.cluster.join('d1'), world.cluster.join('d2')];
+    const log = world.logOf(d1);
+    await world.clock.advance(2_000);
+    const lostMs = world.clock.wallMs();
+    world.cluster.lead(undefined);
+    await world.clock.advance(14_000);
+    world.cluster.lead(d2);
+    const next = world.logOf(d2);
+    await world.clock.advance(2_000);
+    expect(log.latest().flatMap(({ type, atMs }) => (type === 'leaderless' ? [atMs] : []))).to.deep.equal([lostMs]);
+    for (const each of [log, next]) each.close();
+  });
+
   it('do not include the joins that a restarted follower learns from gossip, even if it then leads', async () => {
     const world = new World();
     world.cluster.join('d1');
