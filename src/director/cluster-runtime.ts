@@ -360,7 +360,7 @@ export class ClusterRuntime {
         records: this.access,
         contact: this.contact,
         ticketKeys,
-        checkDenial: (fingerprint, timeoutMs) => this.checkDenial(fingerprint, timeoutMs),
+        guardDenial: (fingerprint, timeoutMs, deny) => this.guardDenial(fingerprint, timeoutMs, deny),
         clock,
         ending,
       }),
@@ -515,12 +515,12 @@ export class ClusterRuntime {
   }
 
   /** Only a running director matters. Its newest connection shows the certificate that it uses. */
-  private async checkDenial(fingerprint: string, timeoutMs: number): Promise<void> {
+  private async guardDenial(fingerprint: string, timeoutMs: number, deny: () => Promise<void>): Promise<void> {
     const { endpoint, clock } = this.deps.runtime;
     const identities = [endpoint.identity, ...[...endpoint.connections()].map(({ peer }) => peer)];
     const directors = new Map(identities.flatMap((each) => (each?.role === 'director' ? [[each.id, each]] : [])));
     const holder = [...directors.values()].find((each) => each.fingerprint === fingerprint);
-    if (holder !== undefined) await this.membership.checkDisconnect(holder.id, clock.nowMs() + timeoutMs);
+    await (holder === undefined ? deny() : this.membership.disconnect(holder.id, clock.nowMs() + timeoutMs, deny));
   }
 
   private makeJoiningGroups(): JoiningGroups {

@@ -39,7 +39,8 @@ export const CONSENSUS_REASONS = {
   MEMBERSHIP_BUSY: {
     code: 'FAILED_PRECONDITION',
     ...TRANSIENT_REJECTION,
-    meaning: 'another membership change or a leadership transfer is running, or the leader was just elected',
+    meaning:
+      'another membership change or a leadership transfer is running, the leader was just elected, or the target of a transfer does not answer',
     remedy: 'retry shortly',
   },
   MEMBERSHIP_INVALID: {

@@ -17,8 +17,8 @@ import type { AccessRecords } from './records.js';
 export interface AccessHandlersDependencies {
   readonly records: AccessRecords;
   readonly ticketKeys: Pick<TicketKeys, 'rotate'>;
-  /** Rejects if the cluster would lose its majority without the director that uses this certificate. */
-  readonly checkDenial: (fingerprint: string, timeoutMs: number) => Promise<void>;
+  /** Calls `deny`, unless the cluster would lose its majority without the director that uses this certificate. */
+  readonly guardDenial: (fingerprint: string, timeoutMs: number, deny: () => Promise<void>) => Promise<void>;
   readonly contact: Pick<LeaderContact, 'lost' | 'onLost'>;
   readonly clock: Clock;
   /** Aborted when the director stops serving. */
@@ -61,11 +61,13 @@ export function implementAccess(deps: AccessHandlersDependencies): Implementatio
       const { peer } = context;
       records.demandAdministrator(peer);
       if (certificate.fingerprint === peer.fingerprint) {
-        throw RpcError.of('INPUT_INVALID', 'this request was made with that certificate; use another one to deny it');
+        const remedy = 'deny it as another administrator, or with a new certificate for this one';
+        throw RpcError.of('INPUT_INVALID', `this request was made with that certificate; ${remedy}`);
       }
-      await deps.checkDenial(certificate.fingerprint, context.remainingMs() ?? CHECK_TIMEOUT_MS);
-      context.signal.throwIfAborted();
-      await records.deny(certificate);
+      await deps.guardDenial(certificate.fingerprint, context.remainingMs() ?? CHECK_TIMEOUT_MS, async () => {
+        context.signal.throwIfAborted();
+        await records.deny(certificate);
+      });
       // A denied node knows a ticket key, with which it could resume a session under any certificate that it has ever seen.
       await deps.ticketKeys.rotate();
       return {};

@@ -4,7 +4,15 @@ import {
   type MembershipReply,
   type MembershipRequest,
 } from '../../admin/index.js';
-import { type Clock, type Logger, type NodeId, RpcError, retryTransient } from '../../base/index.js';
+import {
+  type Clock,
+  forEachConcurrently,
+  KeyedSemaphore,
+  type Logger,
+  type NodeId,
+  RpcError,
+  retryTransient,
+} from '../../base/index.js';
 import type { GroupId, MemberChange, MemberId, RaftGroup } from '../../raft/index.js';
 import { type DirectorGroups, METADATA_GROUP } from '../groups/director-groups.js';
 
@@ -35,6 +43,7 @@ type GroupResult = MembershipReply['groups'][number];
  */
 export class ClusterMembership {
   private readonly deps: MembershipDependencies;
+  private readonly disconnections = new KeyedSemaphore();
 
   constructor(deps: MembershipDependencies) {
     this.deps = deps;
@@ -47,7 +56,7 @@ export class ClusterMembership {
   async change(request: MembershipRequest, timeoutMs: number): Promise<MembershipReply> {
     const deadlineMs = this.deps.clock.nowMs() + timeoutMs;
     const results: GroupResult[] = [];
-    const done = new Set<GroupId>();
+    const done = new Map<GroupId, GroupResult | undefined>();
     const groups = this.deps.stuck();
     if (groups.length > 0)
       this.deps.logger.warn(
@@ -55,12 +64,15 @@ export class ClusterMembership {
         'the membership change skips groups that this director has not joined',
       );
     for (;;) {
-      const id = await this.next(request, done, deadlineMs);
-      if (id === undefined) return { groups: results };
-      done.add(id);
-      const result = await this.changeGroup(id, request, deadlineMs);
-      // If only the metadata group needed no change, the request concerned groups that were bootstrapped later.
-      if (result !== undefined && (result.unchanged === undefined || results.length === 0)) results.push(result);
+      const ids = await this.next(request, done, deadlineMs);
+      if (ids.length === 0) return { groups: results };
+      await forEachConcurrently(ids, CONCURRENT_GROUPS_MAX, async (id) => {
+        done.set(id, await this.changeGroup(id, request, deadlineMs));
+      });
+      for (const result of ids.flatMap((id) => done.get(id) ?? [])) {
+        // If only the metadata group needed no change, the request concerned groups that were bootstrapped later.
+        if (result.unchanged === undefined || results.length === 0) results.push(result);
+      }
     }
   }
 
@@ -72,26 +84,56 @@ export class ClusterMembership {
    */
   async check(request: MembershipRequest, deadlineMs: number): Promise<void> {
     if (request.isForwarded === true || (request.action !== 'remove' && request.action !== 'demote')) return;
-    for (const id of this.groupsOf(request)) await this.checkGroup(id, 'checkLeave', request.node, deadlineMs);
+    await this.checkGroups(this.groupsOf(request), 'checkLeave', request.node, deadlineMs);
+    // A director that has left the metadata group stops, but stays a voter of the others.
+    if (request.action === 'remove' && request.group === METADATA_GROUP)
+      await this.checkGroups(this.workingGroups(), 'checkDisconnect', request.node, deadlineMs);
   }
 
-  /** @throws RpcError `MEMBERSHIP_INVALID` if the metadata group would lose its majority while `node` is disconnected */
-  async checkDisconnect(node: NodeId, deadlineMs: number): Promise<void> {
-    await this.checkGroup(METADATA_GROUP, 'checkDisconnect', node, deadlineMs);
-  }
-
-  private async checkGroup(id: GroupId, action: MembershipAction, node: NodeId, deadlineMs: number): Promise<void> {
-    await this.changeGroup(id, { action, node }, deadlineMs).catch((thrown: unknown) => {
-      // Leaders before 0.7.0 do not know the action.
-      if (RpcError.from(thrown).reason !== 'INPUT_INVALID') throw thrown;
+  /**
+   * Runs `cutOff`, which disconnects a director. One runs at a time, so that the check of the next sees its effect.
+   *
+   * @throws RpcError `MEMBERSHIP_INVALID` if a group would lose its majority without that director
+   */
+  async disconnect(node: NodeId, deadlineMs: number, cutOff: () => Promise<void>): Promise<void> {
+    await this.disconnections.run('', async () => {
+      await this.checkGroups([METADATA_GROUP, ...this.workingGroups()], 'checkDisconnect', node, deadlineMs);
+      await cutOff();
     });
   }
 
-  private async next(request: MembershipRequest, done: ReadonlySet<GroupId>, deadlineMs: number) {
+  /** The other groups that have a leader. One that is down already must not prevent a change elsewhere. */
+  private workingGroups(): GroupId[] {
+    const stuck = this.deps.stuck();
+    return [...this.deps.groups.all]
+      .filter(
+        ([id, { group }]) => id !== METADATA_GROUP && !stuck.includes(id) && group.leadership.leader !== undefined,
+      )
+      .map(([id]) => id);
+  }
+
+  private async checkGroups(ids: GroupId[], action: MembershipAction, node: NodeId, deadlineMs: number): Promise<void> {
+    await forEachConcurrently(ids, CONCURRENT_GROUPS_MAX, async (id) => {
+      await this.changeGroup(id, { action, node }, deadlineMs).catch((thrown: unknown) => {
+        // Leaders before 0.7.0 do not know the action.
+        if (RpcError.from(thrown).reason !== 'INPUT_INVALID') throw thrown;
+      });
+    });
+  }
+
+  /** Returns the groups that can be changed now. The metadata group comes alone, after all others. */
+  private async next(
+    request: MembershipRequest,
+    done: ReadonlyMap<GroupId, unknown>,
+    deadlineMs: number,
+  ): Promise<GroupId[]> {
     const { groups, clock } = this.deps;
-    const findNext = (): GroupId | undefined => this.groupsOf(request).find((id) => !done.has(id));
-    const id = findNext();
-    if (id !== METADATA_GROUP || request.action !== 'remove' || request.group !== undefined) return id;
+    const findNext = (): GroupId[] => {
+      const left = this.groupsOf(request).filter((id) => !done.has(id));
+      return left.length > 1 ? left.filter((id) => id !== METADATA_GROUP) : left;
+    };
+    const ids = findNext();
+    if (ids[0] !== METADATA_GROUP || request.action !== 'remove' || request.group !== undefined) return ids;
     // A group may have been bootstrapped with this director in the meantime. It must leave that group before it leaves
     // the metadata group.
     const timeoutMs = Math.max(0, deadlineMs - clock.nowMs());
@@ -169,7 +211,7 @@ export class ClusterMembership {
   ): Promise<GroupResult | undefined> {
     const { leader } = group.leadership;
     const status = group.status();
-    if (status.role === 'leader') return await changeHere(id, group, request, timeoutMs);
+    if (status.role === 'leader') return await changeHere(id, this.deps.groups, request, timeoutMs);
     if (request.isForwarded === true) throw RpcError.of('NOT_LEADER', `this director does not lead group ${id}`);
     if (leader === undefined) throw RpcError.of('NO_LEADER', `group ${id} has no leader at the moment`);
     return await this.throughLeader(leader, group, { ...request, group: id, isForwarded: true }, timeoutMs);
@@ -207,10 +249,11 @@ export class ClusterMembership {
 
 async function changeHere(
   id: GroupId,
-  group: RaftGroup,
+  groups: MembershipDependencies['groups'],
   { action, node, group: only, askedBy }: MembershipRequest,
   timeoutMs: number,
 ): Promise<GroupResult | undefined> {
+  const group = groups.get(id);
   const isRequested = id === METADATA_GROUP || only === id;
   if (action === 'transfer') {
     if (group.leadership.leader !== node) await group.transferLeadership(node, timeoutMs, askedBy);
@@ -220,7 +263,9 @@ async function changeHere(
     // Removing a voter leaves the same voters as demoting it.
     const changes = changesFor(group, 'demote', node);
     if ('why' in changes) return undefined;
-    await group.checkMajority(action === 'checkLeave' ? { changes } : { disconnected: node }, timeoutMs);
+    const { members } = groups.get(METADATA_GROUP).status().config;
+    const staying = members.map((member) => member.node);
+    await group.checkMajority(action === 'checkLeave' ? { changes } : { disconnected: node, staying }, timeoutMs);
     return undefined;
   }
   const changes = changesFor(group, action, node);
@@ -264,3 +309,6 @@ interface NoChange {
   readonly isSatisfied: boolean;
   readonly why: string;
 }
+
+/** Each group takes a few round trips, and a cluster may have a thousand. */
+const CONCURRENT_GROUPS_MAX = 4;

@@ -6,6 +6,7 @@ import type { ClusterClient } from '../../../src/client/index.js';
 import type { ClusterRuntime } from '../../../src/director/cluster-runtime.js';
 import type { Director } from '../../../src/director/director.js';
 import { testIdentity } from '../../../src/testing/index.js';
+import { ListMachine } from '../../support/list-machine.js';
 import { metadataOf, SimulatedCluster } from './simulated-cluster.js';
 
 function isLeading(director: Director): boolean {
@@ -87,6 +88,41 @@ describe('admin requests, in virtual time', () => {
     await cluster.run(operator.admin.removeDirector(other.id));
     await cluster.run(deny(other));
     await cluster.run(operator.metadata.put('key', 'value'));
+  });
+
+  it('cannot deny the certificates of two directors concurrently', async () => {
+    const { cluster, directors, operator, asked } = await started('deny two');
+    const denials = directors
+      .filter((director) => director !== asked)
+      .map(({ id }) => operator.admin.denyCertificate(testIdentity('director', id).fingerprint));
+    const outcomes = await cluster.run(Promise.allSettled(denials));
+    expect(outcomes.map(({ status }) => status)).to.have.members(['fulfilled', 'rejected']);
+    await cluster.run(operator.metadata.put('key', 'value'));
+  });
+
+  it('to leave only the metadata group do not stop the majority of another', async () => {
+    const cluster = new SimulatedCluster('one group');
+    const [d1] = (await cluster.directors(3, () => [{ id: 1, machine: new ListMachine() }])) as [Director];
+    const { admin } = cluster.client('operator');
+    await cluster.run(d1.group(1).propose(Buffer.from('a')));
+    await cluster.run(admin.removeDirector('d3', { group: 0 }));
+    expect(await cluster.run(admin.removeDirector('d2', { group: 0 }).catch(String))).to.include('member remove d3');
+    await cluster.clock.advance(10_000);
+    await cluster.run(d1.group(1).propose(Buffer.from('b')));
+    await cluster.run(admin.removeDirector('d3'));
+    await cluster.run(admin.removeDirector('d2'));
+  });
+
+  it('do not remove a director that is needed because the disk of another is full', async () => {
+    const cluster = new SimulatedCluster('full disk', {}, 65_536);
+    const [, , full] = (await cluster.directors(3)) as [Director, Director, Director];
+    const { admin, metadata } = cluster.client('operator');
+    await cluster.run(admin.transferLeadership('d1'));
+    cluster.diskOf(full).capacityBytes = 0;
+    for (let at = 0; at < 200; at += 1) await cluster.run(metadata.put(`key${at}`, 'x'.repeat(2_000)));
+    expect(await cluster.run(admin.removeDirector('d2').catch(String))).to.include('no space on the disk of d3');
+    await cluster.run(admin.removeDirector('d3'));
+    await cluster.run(metadata.put('key', 'value'));
   });
 
   it('to add an existing member do not replace its address', async () => {
