@@ -31,11 +31,20 @@ export async function askDirectors(directors: DirectorClient, graceMs: number, t
   );
   const silent = answers.filter((answer) => !answer.ok);
   const [first] = silent;
-  if (answering.length > 0 || first === undefined) return { answering, silent };
+  if (answering.length > 0 || first === undefined) return { answering: withoutFormerMembers(answering), silent };
   throw noDirectorAnswered(
     first.error,
     silent.map(({ address }) => address),
   );
+}
+
+/** A revoked director does not learn of its removal, and keeps reporting the cluster as it last saw it. */
+function withoutFormerMembers(answering: readonly AnsweringDirector[]): readonly AnsweringDirector[] {
+  const [{ answer: leader, group } = {}] = reportsByGroup(answering)[0] ?? [];
+  if (group?.id !== 0 || group.role !== 'leader') return answering;
+  const isFormer = ({ id, clusterId, groups }: ClusterStatus): boolean =>
+    clusterId === leader?.status.clusterId && groups.length > 0 && !group.members.some(({ node }) => node === id);
+  return answering.filter((each) => each === leader || !isFormer(each.status));
 }
 
 /**

@@ -252,7 +252,7 @@ function isLeader({ groups }: ClusterStatus): boolean {
 }
 
 function timeoutError(other: string): RpcError {
-  return RpcError.of('DEADLINE', `no answer, although ${other} answered long ago`);
+  return RpcError.of('DEADLINE', `no answer in time, although ${other} has answered`);
 }
 
 /** The addresses of the other directors, except those that are malformed. */

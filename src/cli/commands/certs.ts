@@ -176,6 +176,10 @@ function adviseRotation(certificate: CertificateInfo | undefined): void {
   if (identity?.role === 'client') return;
   const holder = identity === undefined ? 'if it is a director or worker, it' : `${identity.role} ${identity.id}`;
   print(`${holder} can still take part in gossip until you run \`flotilla keys rotate\``);
+  if (identity?.role === 'director')
+    print(
+      `if it is compromised, also run \`flotilla member remove ${identity.id}\` and \`flotilla keys rotate --tickets\``,
+    );
 }
 
 /** Changes the file last, because nodes that use it would enforce a denial that the directors reject. */
@@ -220,7 +224,7 @@ async function updateCluster(
   } catch (thrown) {
     const error = RpcError.from(thrown);
     // The directors have explained the rejection, and --local would bypass it.
-    if (error.code === 'INVALID_ARGUMENT') throw error;
+    if (error.code === 'INVALID_ARGUMENT' || error.code === 'PERMISSION_DENIED') throw error;
     const what = `the file in ${flags.certs} is unchanged; run this again, or with --local to change only the file: `;
     throw RpcError.of(error.reason, `${what}${error.message}`, { cause: error });
   }

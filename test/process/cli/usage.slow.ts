@@ -73,7 +73,9 @@ describe('flotilla', () => {
     expect(show.stdout).to.match(new RegExp(`^c/w1\\.crt +worker w1 +\\S+ +denied +${fingerprint}$`, 'm'));
     expect(show.stdout).to.match(/^c\/d1\.crt +director d1 +\S+ +valid /m);
     const director = await sandbox.run(['certs', 'deny', 'd1', '--local', '--certs', 'c']);
-    expect(director.stdout).to.match(/^denied \S+\ndirector d1 can still .* until you run `flotilla keys rotate`\n$/);
+    expect(director.stdout).to.match(
+      /^denied \S+\ndirector d1 can still .* until you run `flotilla keys rotate`\n.*`flotilla member remove d1`.*\n$/,
+    );
     const nobody = await sandbox.run(['certs', 'deny', 'w77', '--certs', 'c']);
     expect(nobody.code).to.equal(1);
   });

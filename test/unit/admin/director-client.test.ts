@@ -113,3 +113,20 @@ describe('waiting for a slow director', () => {
     expect(second!.options!.signal!.aborted).to.equal(true);
   });
 });
+
+describe('a survey of the directors', () => {
+  it('leaves out a removed director that still reports the cluster, but not one that waits to join', async () => {
+    const answer = (id: string, role?: string, ...members: string[]) => {
+      const group = { id: 0, role, term: 2, commitIndex: 9, members: members.map((node) => ({ node })) };
+      return { address: id, ok: true, status: { id, clusterId: 'c', groups: role === undefined ? [] : [group] } };
+    };
+    const answers = [
+      answer('d1', 'follower', 'd1', 'd2', 'd3'),
+      answer('d2', 'leader', 'd2', 'd3'),
+      answer('d3', 'follower', 'd2', 'd3'),
+      answer('d4'),
+    ];
+    const { answering } = await askDirectors({ statuses: async () => answers } as unknown as DirectorClient, 1, 1);
+    expect(answering.map(({ status }) => status.id)).to.deep.equal(['d2', 'd3', 'd4']);
+  });
+});

@@ -5837,7 +5837,7 @@ interface RoutedWorker extends Candidate {
 }
 
 class Router<L extends RoutedWorker = RoutedWorker> {
-    constructor(strategy: Strategy, random: Random, source: () => readonly L[], reserve?: Reserve<L>, subsets?: SubsetOptions);
+    constructor(strategy: Strategy, random: Random, source: () => readonly L[], reserve?: Reserve<L>, subsets?: SubsetOptions, clock?: Clock);
     advertised(name: string): MethodRef | undefined;
     hasRouted(method: string): boolean;
     invalidate(): void;
@@ -5908,7 +5908,7 @@ const RPC_REASONS: {
         readonly retryable: true;
         readonly passing: 'yes';
         readonly code: 'FAILED_PRECONDITION';
-        readonly meaning: 'another membership change or a leadership transfer is running, or the leader was just elected';
+        readonly meaning: 'another membership change or a leadership transfer is running, the leader was just elected, or the target of a transfer does not answer';
         readonly remedy: 'retry shortly';
     };
     readonly MEMBERSHIP_INVALID: {
