@@ -1,6 +1,6 @@
 import type { MethodView } from '../snapshot.js';
 import { count, ms } from './format.js';
-import { Mark, Panel } from './panel.js';
+import { Mark, Panel, Table } from './panel.js';
 
 /** Calls by method. Methods that no worker serves come first. */
 export function Methods(props: { readonly methods: readonly MethodView[]; readonly sample: string | undefined }) {
@@ -9,25 +9,11 @@ export function Methods(props: { readonly methods: readonly MethodView[]; readon
   return (
     <Panel id="methods" title="Methods" note={`${scope}last few minutes, times in ms`}>
       {methods.length === 0 && <p class="note">No worker serves a method.</p>}
-      <div class="table">
-        <table>
-          <thead>
-            <tr>
-              <th scope="col">Method</th>
-              <th scope="col">Workers</th>
-              <th scope="col">Calls</th>
-              <th scope="col">Failed</th>
-              <th scope="col">p50</th>
-              <th scope="col">p99</th>
-            </tr>
-          </thead>
-          <tbody>
-            {methods.map((method) => (
-              <Row key={method.name} method={method} />
-            ))}
-          </tbody>
-        </table>
-      </div>
+      <Table columns={['Method', 'Workers', 'Calls', 'Failed', 'p50', 'p99']}>
+        {methods.map((method) => (
+          <Row key={method.name} method={method} />
+        ))}
+      </Table>
     </Panel>
   );
 }

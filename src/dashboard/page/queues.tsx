@@ -1,36 +1,23 @@
 import type { QueueView } from '../snapshot.js';
 import { count } from './format.js';
-import { Panel } from './panel.js';
+import { Panel, Table } from './panel.js';
 
 /** The methods with slots or waiting calls. The panel is hidden when there are none. */
 export function Queues({ queues }: { readonly queues: readonly QueueView[] }) {
   if (queues.length === 0) return null;
   return (
     <Panel id="queues" title="Queues" note="now, for all clients">
-      <div class="table">
-        <table>
-          <thead>
-            <tr>
-              <th scope="col">Method</th>
-              <th scope="col">Waiting</th>
-              <th scope="col">Oldest wait</th>
-              <th scope="col">Busy slots</th>
-              <th scope="col">Slots</th>
-            </tr>
-          </thead>
-          <tbody>
-            {queues.map(({ method, waiting, oldestWaitMs, busySlots, slots }) => (
-              <tr key={method}>
-                <th scope="row">{method}</th>
-                <td>{count(waiting)}</td>
-                <td>{waiting === 0 ? '–' : `${(oldestWaitMs / 1_000).toFixed(1)}\u2009s`}</td>
-                <td>{count(busySlots)}</td>
-                <td>{count(slots)}</td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      </div>
+      <Table columns={['Method', 'Waiting', 'Oldest wait', 'Busy slots', 'Slots']}>
+        {queues.map(({ method, waiting, oldestWaitMs, busySlots, slots }) => (
+          <tr key={method}>
+            <th scope="row">{method}</th>
+            <td>{count(waiting)}</td>
+            <td>{waiting === 0 ? '–' : `${(oldestWaitMs / 1_000).toFixed(1)}\u2009s`}</td>
+            <td>{count(busySlots)}</td>
+            <td>{count(slots)}</td>
+          </tr>
+        ))}
+      </Table>
     </Panel>
   );
 }

@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import type { ClusterHistory, NodeView, WorkerHistory } from '../snapshot.js';
 import { Chart, Sparkline } from './chart.js';
 import { ms, percent, plural, rate } from './format.js';
-import { Mark, Panel } from './panel.js';
+import { Mark, Panel, Table } from './panel.js';
 
 const FIGURES = [
   { column: 'callsPerS', title: 'Calls/s', now: ({ callsPerS }: NodeView) => rate(callsPerS), format: rate },
@@ -28,35 +28,21 @@ export function Workers(props: {
   return (
     <Panel id="workers" title="Workers" note="now and over the last hour">
       {workers.length === 0 && <Mark level="bad">no worker is registered</Mark>}
-      <div class="table">
-        <table>
-          <thead>
-            <tr>
-              <th scope="col">Worker</th>
-              {FIGURES.map(({ title }) => (
-                <th key={title} scope="col">
-                  {title}
-                </th>
-              ))}
-            </tr>
-          </thead>
-          <tbody>
-            {shown.map((worker) => (
-              <Fragment key={worker.id}>
-                <Row
-                  worker={worker}
-                  history={history?.workers[worker.id]}
-                  isOpen={open === worker.id}
-                  onOpen={() => setOpen(open === worker.id ? undefined : worker.id)}
-                />
-                <Reason worker={worker} />
-                <Tags worker={worker} isOpen={open === worker.id} />
-                {open === worker.id && history !== undefined && <Details worker={worker} history={history} />}
-              </Fragment>
-            ))}
-          </tbody>
-        </table>
-      </div>
+      <Table columns={['Worker', ...FIGURES.map(({ title }) => title)]}>
+        {shown.map((worker) => (
+          <Fragment key={worker.id}>
+            <Row
+              worker={worker}
+              history={history?.workers[worker.id]}
+              isOpen={open === worker.id}
+              onOpen={() => setOpen(open === worker.id ? undefined : worker.id)}
+            />
+            <Reason worker={worker} />
+            <Tags worker={worker} isOpen={open === worker.id} />
+            {open === worker.id && history !== undefined && <Details worker={worker} history={history} />}
+          </Fragment>
+        ))}
+      </Table>
       {workers.length > COLLAPSED_ROWS && (
         <button type="button" onClick={() => setIsExpanded(!isExpanded)}>
           {isExpanded ? 'Show fewer' : `Show all ${workers.length}`}
