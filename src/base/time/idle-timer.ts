@@ -15,7 +15,6 @@ export class IdleTimer {
   private timeoutMs: number;
   private restartedMs: number;
   private nextCheckMs = 0;
-  private isPaused = false;
 
   /**
    * Starts the timer. `onTimeout` gets the time of the last restart.
@@ -42,13 +41,7 @@ export class IdleTimer {
 
   /** Starts the timeout again. This only reads the clock, and sets no timer. */
   restart(): void {
-    this.isPaused = false;
     this.restartedMs = this.clock.nowMs();
-  }
-
-  /** Stops the timeout until `restart` is called. */
-  pause(): void {
-    this.isPaused = true;
   }
 
   stop(): void {
@@ -60,12 +53,12 @@ export class IdleTimer {
     const isLate = nowMs - this.nextCheckMs > this.timeoutMs / CHECKS_PER_TIMEOUT;
     if (isLate) this.restartedMs = Math.max(this.restartedMs, nowMs - this.timeoutMs / 2);
     // `schedule` computes the same sum. A subtraction could round differently, and the timer would fire in an endless loop.
-    if (this.isPaused || nowMs < this.restartedMs + this.timeoutMs) this.schedule(nowMs);
+    if (nowMs < this.restartedMs + this.timeoutMs) this.schedule(nowMs);
     else this.onTimeout(this.restartedMs);
   }
 
   private schedule(nowMs: number): void {
-    const endMs = (this.isPaused ? nowMs : this.restartedMs) + this.timeoutMs;
+    const endMs = this.restartedMs + this.timeoutMs;
     // A fraction of a tiny timeout could be lost to floating-point rounding.
     this.nextCheckMs = Math.min(endMs, nowMs + Math.max(1, this.timeoutMs / CHECKS_PER_TIMEOUT));
     this.timer.fireAt(this.nextCheckMs, nowMs);

@@ -97,14 +97,6 @@ describe('IdleTimer', () => {
     expect(fired).to.deep.equal([heardMs + 1_000]);
   });
 
-  it('does not run while it is paused', async () => {
-    timer.pause();
-    await clock.advance(5_000);
-    timer.restart();
-    await clock.advance(5_000);
-    expect(firedAt).to.deep.equal([6_000]);
-  });
-
   it('does not call back after it was stopped', async () => {
     timer.stop();
     await clock.advance(5_000);
