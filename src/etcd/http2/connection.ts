@@ -137,10 +137,6 @@ export class Http2Connection implements Http2StreamHost {
     for (const stream of this.streams.values()) if (!stream.hasClientEnded) stream.abort(ERROR.cancel);
   }
 
-  destroy(): void {
-    this.socket.destroy();
-  }
-
   private readonly flush = (): void => {
     this.isFlushDue = false;
     const { socket, outgoing: frames, outgoingBytes: bytes } = this;

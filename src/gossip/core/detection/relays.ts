@@ -47,13 +47,12 @@ export class Relays {
     );
   }
 
-  /** Returns false when the ack belongs to none of these probes. */
-  onAck(seq: number): boolean {
+  /** Ignores an ack that belongs to none of these probes. */
+  onAck(seq: number): void {
     const relay = this.bySeq.get(seq);
-    if (relay === undefined) return false;
+    if (relay === undefined) return;
     this.end(relay);
     this.reply(relay, 'ack');
-    return true;
   }
 
   tick(): void {

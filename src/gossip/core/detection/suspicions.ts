@@ -27,10 +27,6 @@ export class Suspicions {
     return this.deadlines.nextMs();
   }
 
-  has(slot: number): boolean {
-    return this.bySlot.has(slot);
-  }
-
   /** The members that have been suspected since before `atMs`. O(suspicions). */
   startedBefore(atMs: number): number[] {
     const slots: number[] = [];

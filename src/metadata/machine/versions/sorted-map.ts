@@ -26,10 +26,6 @@ export class SortedMap<K, V> {
     return this.tree.get(key);
   }
 
-  has(key: K): boolean {
-    return this.tree.has(key);
-  }
-
   set(key: K, value: V): void {
     this.tree.set(key, value);
   }
