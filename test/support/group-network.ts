@@ -1,6 +1,5 @@
 import { type Clock, type NodeId, RpcError } from '../../src/base/index.js';
 import type { InstallSnapshot, RaftMessage } from '../../src/raft/core/message.js';
-import { deferringWith } from '../../src/raft/group/group-scheduler.js';
 import type {
   GroupId,
   GroupInbox,
@@ -9,6 +8,7 @@ import type {
   RaftNetwork,
   SnapshotStore,
 } from '../../src/raft/index.js';
+import { deferringWith } from '../../src/system/index.js';
 
 /**
  * Connects the groups of several nodes in memory, deterministically: every message takes `latencyMs` and arrives in the

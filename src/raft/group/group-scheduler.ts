@@ -1,5 +1,5 @@
 import { type Clock, FixedQueue, type LoopBudget, loopBudget } from '../../base/index.js';
-import { setImmediate } from '../../system/index.js';
+import { deferringWith } from '../../system/index.js';
 
 /**
  * Schedules the engine runs of all groups of a director. Due runs execute together, in request order. A
@@ -22,6 +22,9 @@ export class GroupScheduler {
   constructor(clock: Clock, afterSlice: () => void) {
     this.clock = clock;
     this.budget = loopBudget(clock, 'data');
+    // A microtask would run before the event loop has handled the rest of what it has read. With it, entries held half as
+    // many commands (three directors over QUIC: 157 instead of 293 with 512 writers, 31 instead of 49 with 64), and a
+    // single writer was no faster.
     this.defer = deferringWith(clock);
     this.afterSlice = afterSlice;
   }
@@ -70,19 +73,6 @@ export class GroupScheduler {
     }
     this.budget.spend('raftGroups', nowMs - startMs);
   }
-}
-
-/**
- * Returns a function that runs a callback when the event loop has handled its pending events. A simulated clock has a
- * `defer` of its own, so that this happens without a real event-loop iteration.
- *
- * A microtask would run before the event loop has handled the rest of what it has read. With it, entries held half as
- * many commands (three directors over QUIC: 157 instead of 293 with 512 writers, 31 instead of 49 with 64), and a
- * single writer was no faster.
- */
-export function deferringWith(clock: Clock): (run: () => void) => void {
-  if (typeof clock.defer === 'function') return (run) => clock.defer?.(run);
-  return (run) => void setImmediate(run);
 }
 
 /** Approximate number of slices that `runsPerSlice` averages over. */

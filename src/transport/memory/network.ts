@@ -1,5 +1,5 @@
 import { type Clock, FlotillaError, formatAddress, type SocketAddress } from '../../base/index.js';
-import { setImmediate } from '../../system/index.js';
+import { deferringWith } from '../../system/index.js';
 import type { MemoryConnection } from './connection.js';
 import { MemoryEndpoint, type MemoryEndpointOptions, TICKET_KEY_BYTES } from './endpoint.js';
 import type { ClientHello } from './handshake.js';
@@ -199,12 +199,6 @@ const PROBE_MS = 50;
 
 function pathName(from: SocketAddress, to: SocketAddress): string {
   return `${addressKey(from)}>${addressKey(to)}`;
-}
-
-/** A simulated clock has its own `defer`, because event-loop iterations are unrelated to virtual time. */
-function deferringWith(clock: Clock): (run: () => void) => void {
-  if (typeof clock.defer === 'function') return (run) => clock.defer?.(run);
-  return (run) => void setImmediate(run);
 }
 
 const FIRST_PORT = 40_000;

@@ -3,7 +3,6 @@ import { decodeByteList, FlotillaError, LIMITS, nodeId, RpcError, silentLogger }
 import { KvMachine } from '../../../src/metadata/index.js';
 import type { RaftMessage } from '../../../src/raft/core/message.js';
 import type { RaftCore } from '../../../src/raft/core/raft-core.js';
-import { deferringWith } from '../../../src/raft/group/group-scheduler.js';
 import type { NodeLivenessView } from '../../../src/raft/group/network.js';
 import {
   type GroupId,
@@ -13,6 +12,7 @@ import {
   type RaftNetwork,
   type StateMachine,
 } from '../../../src/raft/index.js';
+import { deferringWith } from '../../../src/system/index.js';
 import { MemberClock } from './member-clock.js';
 import { SafetyViolation, type Watched } from './sim-checks.js';
 import type { EngineParts, SimEngine } from './sim-engine.js';
