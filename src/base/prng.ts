@@ -1,4 +1,5 @@
 import { assert } from './assert.js';
+import { mixBits } from './hash-id.js';
 import type { Random } from './random.js';
 
 /**
@@ -103,11 +104,7 @@ function expandSeed(seed: string): Uint32Array {
   for (let word = 0; word < 4; word += 1) {
     let hash = 0x811c9dc5 ^ Math.imul(word + 1, 0x9e3779b9);
     for (let at = 0; at < seed.length; at += 1) hash = Math.imul(hash ^ seed.charCodeAt(at), 0x01000193);
-    hash ^= hash >>> 16;
-    hash = Math.imul(hash, 0x85ebca6b);
-    hash ^= hash >>> 13;
-    hash = Math.imul(hash, 0xc2b2ae35);
-    state[word] = hash ^ (hash >>> 16);
+    state[word] = mixBits(hash);
   }
   // From a state of all zeros, xoshiro would return only zeros.
   if (state.every((word) => word === 0)) state[0] = 1;
