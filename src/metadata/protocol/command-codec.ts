@@ -104,7 +104,7 @@ function writeOp(writer: ByteWriter, op: TxnOp): void {
   }
 }
 
-function writeRange(writer: ByteWriter, { from, to }: KeyRange): void {
+export function writeRange(writer: ByteWriter, { from, to }: KeyRange): void {
   writer.latin1(from);
   writer.byte(to === undefined ? 0 : 1);
   if (to !== undefined) writer.latin1(to);

@@ -1,5 +1,7 @@
 /** The messages of a stream that many watches share (`flotilla.metadata.watchMany`). */
+
 import { ByteReader, ByteWriter, LIMITS, MalformedBytes, operationError, RpcError } from '../../base/index.js';
+import { writeRange } from './command-codec.js';
 import type { KeyRange } from './key-value.js';
 import { readReason } from './reply-codec.js';
 import { decodeWatchMessage, type WatchMessage } from './watch-codec.js';
@@ -55,12 +57,9 @@ function writeRequest(request: SharedWatchRequest): void {
   if (request.type === 'cancel') return;
   writer.uint(request.creditBytes);
   if (request.type === 'credit') return;
-  const { from, to } = request.range;
   writer.uint(request.fromRevision ?? 0);
   writer.byte(request.withPrevious ? 1 : 0);
-  writer.latin1(from);
-  writer.byte(to === undefined ? 0 : 1);
-  if (to !== undefined) writer.latin1(to);
+  writeRange(writer, request.range);
 }
 
 function readDelivery(reader: ByteReader, wholeBytes: number): WatchDelivery {
