@@ -15,7 +15,7 @@ export function checkOptionTypes(
   own: Readonly<Record<string, OptionType>> = {},
 ): void {
   const invalid = (message: string) => new FlotillaError('OPTION_INVALID', message);
-  if (!isObject(options))
+  if (!isRecord(options))
     throw invalid(`the options must be an object, { ${required.join(', ')} }, not ${described(options)}`);
   for (const [name, [expected, accepts]] of Object.entries({ ...TYPES, ...own })) {
     const value = options[name];
@@ -45,7 +45,6 @@ function described(value: unknown): string {
 
 const isText = (value: unknown): boolean => typeof value === 'string';
 const isFunction = (value: unknown): boolean => typeof value === 'function';
-const isObject = (value: unknown): value is Record<string, unknown> => isRecord(value) && !Array.isArray(value);
 const listOf = (accepts: OptionType[1]) => (value: unknown) => Array.isArray(value) && value.every(accepts);
 
 const ADDRESS: OptionType = ["a string 'HOST:PORT'", isText];
@@ -59,10 +58,10 @@ const TYPES: Readonly<Record<string, OptionType>> = {
   listen: ADDRESS,
   advertise: ADDRESS,
   etcd: ADDRESS,
-  http: ["a string 'HOST:PORT' or { listen }", (value) => isText(isObject(value) ? value.listen : value)],
+  http: ["a string 'HOST:PORT' or { listen }", (value) => isText(isRecord(value) ? value.listen : value)],
   tls: [
     '{ caFile, certFile, keyFile } or { ca, cert, key }, such as the result of ensureNodeCertificate',
-    (value) => isObject(value) && ('ca' in value || 'caFile' in value),
+    (value) => isRecord(value) && ('ca' in value || 'caFile' in value),
   ],
   id: ['a string', isText],
   dataDir: ['a path', isText],
