@@ -1,5 +1,4 @@
 /** The half of `shared-watch-codec.ts` that only directors need. */
-/** The messages of a stream that many watches share (`flotilla.metadata.watchMany`). */
 import { type ByteReader, ByteWriter, LIMITS, MalformedBytes, RpcError } from '../../base/index.js';
 import { DELIVERY, REQUEST, readAll, type SharedWatchRequest, type WatchDelivery } from './shared-watch-codec.js';
 import { encodeWatchMessage } from './watch-encoder.js';
