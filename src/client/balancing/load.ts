@@ -49,7 +49,7 @@ interface Failures {
   rate: number;
   readonly failedMs: number;
   /** How long after the last one the failures lower its health. */
-  readonly memoryMs: number;
+  memoryMs: number;
   hasSucceeded: boolean;
 }
 
@@ -106,7 +106,11 @@ export class MethodLoad {
   /** Call this before each choice of a worker. */
   onPick(candidates: readonly LoadFigures[]): void {
     this.candidates = candidates;
+    if (this.failures.size === 0) return;
     this.age(1 / Math.max(candidates.length, 1));
+    // While no worker is busy, a failing one attracts no more calls than the others.
+    if (!candidates.every((worker) => this.callsAlike(worker) === 0)) return;
+    for (const failures of this.failures.values()) failures.memoryMs = MEMORY_MS_MIN;
   }
 
   onSuccess(worker: LoadFigures): void {

@@ -161,6 +161,8 @@ describe('the load of a worker that fails calls immediately', () => {
     const app = await pool.connect();
     pool.errorOf = onlyAt('a1', UNAVAILABLE);
     await pool.shares(40, 40, () => app.query(20));
+    await pool.clock.advance(60_000);
+    await pool.shares(40, 40, () => app.query(20));
     pool.errorOf = () => undefined;
     await pool.clock.advance(10_000);
     expect((await pool.shares(40, 40, () => app.query(5_000)))('a1')).to.equal(0.5);
