@@ -87,7 +87,7 @@ export class ClusterMembership {
     await this.checkGroups(this.groupsOf(request), 'checkLeave', request.node, deadlineMs);
     // A director that has left the metadata group stops, but stays a voter of the others.
     if (request.action === 'remove' && request.group === METADATA_GROUP)
-      await this.checkGroups(this.workingGroups(), 'checkDisconnect', request.node, deadlineMs);
+      await this.checkOtherGroups(request.node, [], deadlineMs);
   }
 
   /**
@@ -97,19 +97,35 @@ export class ClusterMembership {
    */
   async disconnect(node: NodeId, deadlineMs: number, cutOff: () => Promise<void>): Promise<void> {
     await this.disconnections.run('', async () => {
-      await this.checkGroups([METADATA_GROUP, ...this.workingGroups()], 'checkDisconnect', node, deadlineMs);
+      await this.checkGroups([METADATA_GROUP], 'checkDisconnect', node, deadlineMs);
+      await this.checkOtherGroups(node, [this.votersOf(METADATA_GROUP).join()], deadlineMs);
       await cutOff();
     });
   }
 
-  /** The other groups that have a leader. One that is down already must not prevent a change elsewhere. */
-  private workingGroups(): GroupId[] {
-    const stuck = this.deps.stuck();
-    return [...this.deps.groups.all]
-      .filter(
-        ([id, { group }]) => id !== METADATA_GROUP && !stuck.includes(id) && group.leadership.leader !== undefined,
-      )
-      .map(([id]) => id);
+  /**
+   * Checks one user group for each set of voters that includes `node`, except the `checked` sets. A group that does not answer
+   * in half of the time is skipped, because one that is down already must not prevent a change elsewhere.
+   */
+  private async checkOtherGroups(node: NodeId, checked: readonly string[], deadlineMs: number): Promise<void> {
+    const { groups, clock } = this.deps;
+    const byVoters = new Map<string, GroupId>();
+    for (const [id, { group }] of groups.all) {
+      if (id === METADATA_GROUP || group.leadership.leader === undefined) continue;
+      const voters = this.votersOf(id);
+      if (voters.includes(node) && !checked.includes(voters.join())) byVoters.set(voters.join(), id);
+    }
+    const untilMs = (clock.nowMs() + deadlineMs) / 2;
+    const check = (id: GroupId): Promise<void> =>
+      this.checkGroups([id], 'checkDisconnect', node, untilMs).catch((thrown: unknown) => {
+        if (RpcError.from(thrown).reason === 'MEMBERSHIP_INVALID') throw thrown;
+      });
+    await Promise.all([...byVoters.values()].map(check));
+  }
+
+  private votersOf(id: GroupId): NodeId[] {
+    const { members, voters } = this.deps.groups.get(id).status().config;
+    return members.flatMap((member) => (voters.includes(member.id) ? [member.node] : [])).sort();
   }
 
   private async checkGroups(ids: GroupId[], action: MembershipAction, node: NodeId, deadlineMs: number): Promise<void> {

@@ -113,6 +113,23 @@ describe('admin requests, in virtual time', () => {
     await cluster.run(admin.removeDirector('d2'));
   });
 
+  it('cannot deny a director that a user group needs, unless that group is down already', async () => {
+    const cluster = new SimulatedCluster('user group');
+    const directors = await cluster.directors(5, () => [{ id: 1, machine: new ListMachine() }]);
+    const { admin } = cluster.client('operator');
+    await cluster.run(directors[0]!.group(1).propose(Buffer.from('a')));
+    await cluster.run(admin.transferLeadership('d1', { group: 0 }));
+    await cluster.run(admin.transferLeadership('d5', { group: 1 }));
+    for (const id of ['d1', 'd2', 'd3']) await cluster.run(admin.demoteDirector(id, { group: 1 }));
+    await cluster.clock.advance(1_000);
+    const deny = () => admin.denyCertificate(testIdentity('director', 'd4').fingerprint, '', { timeoutMs: 10_000 });
+    expect(await cluster.run(deny().catch(String))).to.include('d4 is needed');
+    cluster.kill(directors[4]!);
+    await cluster.clock.advance(5_000);
+    await cluster.run(deny());
+    expect(await cluster.run(admin.deniedCertificates())).to.have.length(1);
+  });
+
   it('do not remove a director that is needed because the disk of another is full', async () => {
     const cluster = new SimulatedCluster('full disk', {}, 65_536);
     const [, , full] = (await cluster.directors(3)) as [Director, Director, Director];
