@@ -28,6 +28,8 @@ export class CurrentDirector implements DirectorCaller {
   private readonly env: Pick<CallEnvironment, 'clock' | 'waiting'>;
   private readonly slots = new KeyedSemaphore(LEADER_CALLS_MAX);
   private leaderHeardMs = Number.NEGATIVE_INFINITY;
+  /** Shared by all calls, because an interceptor may repeat a submit in another call. */
+  private lastCopy = 0;
 
   constructor(watcher: RegistryWatcher, route: () => LeaderRoute, env: CurrentDirector['env']) {
     this.watcher = watcher;
@@ -53,7 +55,7 @@ export class CurrentDirector implements DirectorCaller {
     const options = { ...given, timeoutMs, idempotent: false };
     if (!this.slots.tryAcquire(method.name)) await this.waitForSlot(method.name, timeoutMs, watchSignals(given));
     const attempts = new Attempts(LEADER_RETRY, this.env.clock.nowMs() + timeoutMs);
-    const nextCopy = copiesOf(method, input);
+    const nextCopy = this.copiesOf(method, input);
     try {
       for (;;) {
         try {
@@ -71,6 +73,16 @@ export class CurrentDirector implements DirectorCaller {
     } finally {
       this.slots.release(method.name);
     }
+  }
+
+  /** Returns the input for each sending of a request. A submit's copies are numbered, so that the leader can ignore a late one. */
+  private copiesOf(method: MethodRef, input: unknown): () => unknown {
+    let sendings = 0;
+    return () => {
+      sendings += 1;
+      if (sendings === 1 || operationOf(method) !== 'submit') return input;
+      return { ...(restoreMessage(input) as object), copy: ++this.lastCopy };
+    };
   }
 
   /** One attempt of {@link leader}. */
@@ -199,15 +211,6 @@ export class CurrentDirector implements DirectorCaller {
 
 function operationOf({ name }: MethodRef): string {
   return name.slice(name.lastIndexOf('.') + 1);
-}
-
-/** Returns the input for each sending of a request. A submit's copies are numbered, so that the leader can ignore a late one. */
-function copiesOf(method: MethodRef, input: unknown): () => unknown {
-  let sent = 0;
-  return () => {
-    const copy = sent++;
-    return copy > 0 && operationOf(method) === 'submit' ? { ...(restoreMessage(input) as object), copy } : input;
-  };
 }
 
 function noLeader(cause: RpcError, { maybeExecuted }: Attempts): RpcError {

@@ -19,7 +19,7 @@ export class SubmitCopies {
     this.removed = new RecentNumbers(clock);
   }
 
-  /** Notes the arrival of a copy. Returns false if a later one has arrived, so that the client no longer waits for this one. */
+  /** Notes the arrival of a copy. Returns false if a later one has arrived. */
   admit({ method, jobs: [first], requestId, copy = 0 }: SubmitRequest): boolean {
     if (first === undefined) return true;
     const key = keyOf({ method, id: first.id }, requestId);

@@ -78,7 +78,7 @@ export interface SubmitRequest {
   readonly transaction?: Uint8Array | undefined;
   /** A random number, so that a request that is repeated after a lost reply is not reported as its own duplicate. */
   readonly requestId?: number | undefined;
-  /** How often the client has sent this request before. */
+  /** Set if the client sends this request again, and higher each time. */
   readonly copy?: number | undefined;
   readonly parent?: ParentRef | undefined;
   /** Asks for the stamps of a parent's children. A 0.5.0 leader ignores it. */

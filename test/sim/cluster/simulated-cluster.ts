@@ -22,6 +22,7 @@ import { directorDependencies } from '../../../src/director/dependencies.js';
 import { Director } from '../../../src/director/director.js';
 import { checkOptions as checkDirector } from '../../../src/director/options.js';
 import { type DirectorStorage, type UserGroup, volatileStorage } from '../../../src/director/storage.js';
+import type { ClusterClientOptions } from '../../../src/index.js';
 import type { MetadataStore } from '../../../src/metadata/index.js';
 import type { NodeRuntime } from '../../../src/node/index.js';
 import type { Registration } from '../../../src/registry/index.js';
@@ -118,11 +119,11 @@ export class SimulatedCluster {
   }
 
   /** A client configured with director `d1`, or the one with the given number. */
-  client(id = 'c1', director = 1): ClusterClient {
+  client(id = 'c1', director = 1, interceptors: ClusterClientOptions['interceptors'] = []): ClusterClient {
     const runtime = this.runtime('client', id);
     const deps = assembleClient({
       ...this.clientParts(runtime, director),
-      interceptors: [],
+      interceptors,
       warmMax: 16,
       slowStartMs: 0,
     });

@@ -1,10 +1,17 @@
 import { expect } from 'chai';
 import { pause } from '../../../src/base/index.js';
 import type { NodeClient } from '../../../src/client/index.js';
-import { defineService, implement, serverStream } from '../../../src/index.js';
+import {
+  type ClientInterceptor,
+  type ClusterCallOptions,
+  defineService,
+  implement,
+  serverStream,
+} from '../../../src/index.js';
 import { JobBroker } from '../../../src/jobs/broker/index.js';
 import { jobs } from '../../../src/jobs/index.js';
 import { RpcChannel } from '../../../src/rpc/index.js';
+import { Work } from './job-cluster.js';
 import { type Watching, watching } from './watched-director.js';
 
 /** The ways in which a follower holds a request back, and delivers it later. */
@@ -153,6 +160,22 @@ describe('a request that is sent again', () => {
     await run(operator.once.get('x').remove());
     expect(await run(submit)).to.include({ isDuplicate: false });
     expect(await run(operator.once.list())).to.have.length(1);
+  });
+
+  it('can be repeated by an interceptor after it has moved and failed', async () => {
+    const { cluster, client, watched, kill, run } = await watching('follower');
+    const unlockAndRetry: ClientInterceptor<ClusterCallOptions> = (next) => (request) =>
+      (next(request) as Promise<unknown>).catch(async () => {
+        await client.metadata.delete('lock');
+        return await next(request);
+      });
+    const intercepted = cluster.client('c2', 1, [unlockAndRetry]);
+    await run(intercepted.status());
+    await run(client.metadata.put('lock', 'held'));
+    kill(watched);
+    const work = jobs(intercepted).service(Work);
+    await run(work.once({}, { transaction: { if: [{ key: 'lock', exists: false }], do: [] } }));
+    expect(await run(work.once.list())).to.have.length(1);
   });
 
   it('leaves a substitute that leads but is out of reach', async () => {
