@@ -92,6 +92,8 @@ export class LeaseExpirer {
   private async endExpired(time: ClusterTime): Promise<void> {
     const { clock } = this.deps;
     const isLate = clock.nowMs() - this.dueMs > PAUSE_MS_MAX;
+    // The grace period may have ended during a short stall, in which the last holders have returned.
+    const hasMissedGraceEnd = isLate && this.dueMs - this.delayMs < this.graceUntilMs;
     this.skipStall(time);
     this.dueMs = Number.POSITIVE_INFINITY;
     // After a short stall, renewals that arrived in time may still be unread. So this check covers only the time until
@@ -100,7 +102,7 @@ export class LeaseExpirer {
     this.checkedMs = time.at(clock.nowMs());
     this.delayMs = 0; // This keeps `expectLease` from starting a second timer.
     this.extendGrace();
-    if (clock.nowMs() >= this.holdUntilMs) {
+    if (clock.nowMs() >= this.holdUntilMs && !hasMissedGraceEnd) {
       if (this.nextExpiryMs > nowMs) this.hasGivenGrace = false;
       else await this.expire(time, nowMs);
     }
@@ -150,7 +152,11 @@ export class LeaseExpirer {
 
   /** The holders' reconnects may starve the leader only after the grace period has begun. */
   private extendGrace(): void {
-    this.holdUntilMs = Math.max(this.holdUntilMs, this.graceSinceMs + HOLD_MS * starvationFactor(this.deps.clock));
+    this.holdUntilMs = Math.max(this.holdUntilMs, this.graceUntilMs);
+  }
+
+  private get graceUntilMs(): number {
+    return this.graceSinceMs + HOLD_MS * starvationFactor(this.deps.clock);
   }
 }
 
