@@ -71,7 +71,8 @@ export class LeaseExpirer {
     const { clock } = this.deps;
     const nowMs = clock.nowMs();
     const leftMs = Math.max(this.nextExpiryMs - time.at(nowMs), this.holdUntilMs - nowMs);
-    const maxMs = nowMs < this.expectingUntilMs ? PAUSE_MS_MAX : IDLE_PAUSE_MS_MAX;
+    // Only a short timer notices every pause.
+    const maxMs = nowMs < Math.max(this.expectingUntilMs, this.holdUntilMs) ? PAUSE_MS_MAX : IDLE_PAUSE_MS_MAX;
     this.delayMs = Math.min(maxMs, Math.max(PAUSE_MS_MIN, leftMs));
     this.dueMs = nowMs + this.delayMs;
     this.timer = clock.setTimer(this.delayMs, () => void this.endExpired(time), LIVENESS_TIMER);

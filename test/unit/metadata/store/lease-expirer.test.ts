@@ -51,19 +51,24 @@ describe('lease expiry', () => {
     expect(ended[0]).to.be.within(10_000, 10_200);
   });
 
-  it("leaves time for a renewal that arrived during a pause in which a new leader's grace period ended", async () => {
-    const { clock, process, machine, ended } = leader(() => 5);
-    machine.nextLeaseExpiryMs = 1_000;
-    await clock.advance(2_800);
-    process.pause();
-    await clock.advance(700);
-    process.resume();
-    await clock.advance(30);
-    machine.nextLeaseExpiryMs = 10_000;
-    await clock.advance(10_000);
-    expect(ended).to.have.length(1);
-    expect(ended[0]).to.be.within(10_000, 10_200);
-  });
+  for (const [fromMs, toMs] of [
+    [2_800, 3_500],
+    [2_100, 3_050],
+  ] as const) {
+    it(`leaves time for a renewal that arrived while a new leader was paused from ${fromMs} to ${toMs} ms`, async () => {
+      const { clock, process, machine, ended } = leader(() => 5);
+      machine.nextLeaseExpiryMs = 1_000;
+      await clock.advance(fromMs);
+      process.pause();
+      await clock.advance(toMs - fromMs);
+      process.resume();
+      await clock.advance(30);
+      machine.nextLeaseExpiryMs = 10_000;
+      await clock.advance(10_000);
+      expect(ended).to.have.length(1);
+      expect(ended[0]).to.be.within(10_000, 10_200);
+    });
+  }
 
   it('is delayed by at most two pauses of a leader that is starved of CPU', async () => {
     const { clock, process, expirer, ended } = leader(() => 5);
