@@ -87,7 +87,7 @@ export class ClusterMembership {
     await this.checkGroups(this.groupsOf(request), 'checkLeave', request.node, deadlineMs);
     // A director that has left the metadata group stops, but stays a voter of the others.
     if (request.action === 'remove' && request.group === METADATA_GROUP)
-      await this.checkOtherGroups(request.node, [], deadlineMs);
+      await this.checkUserGroups(request.node, deadlineMs);
   }
 
   /**
@@ -98,27 +98,28 @@ export class ClusterMembership {
   async disconnect(node: NodeId, deadlineMs: number, cutOff: () => Promise<void>): Promise<void> {
     await this.disconnections.run('', async () => {
       await this.checkGroups([METADATA_GROUP], 'checkDisconnect', node, deadlineMs);
-      await this.checkOtherGroups(node, [this.votersOf(METADATA_GROUP).join()], deadlineMs);
+      await this.checkUserGroups(node, deadlineMs);
       await cutOff();
     });
   }
 
   /**
-   * Checks one user group for each set of voters that includes `node`, except the `checked` sets. A group that does not answer
-   * in half of the time is skipped, because one that is down already must not prevent a change elsewhere.
+   * Checks one user group for each set of voters that includes `node`. A group that does not answer in half of the time
+   * is skipped, because one that is down already must not prevent a change elsewhere.
    */
-  private async checkOtherGroups(node: NodeId, checked: readonly string[], deadlineMs: number): Promise<void> {
-    const { groups, clock } = this.deps;
+  private async checkUserGroups(node: NodeId, deadlineMs: number): Promise<void> {
+    const { groups, clock, logger } = this.deps;
     const byVoters = new Map<string, GroupId>();
     for (const [id, { group }] of groups.all) {
       if (id === METADATA_GROUP || group.leadership.leader === undefined) continue;
       const voters = this.votersOf(id);
-      if (voters.includes(node) && !checked.includes(voters.join())) byVoters.set(voters.join(), id);
+      if (voters.includes(node)) byVoters.set(voters.join(), id);
     }
     const untilMs = (clock.nowMs() + deadlineMs) / 2;
     const check = (id: GroupId): Promise<void> =>
       this.checkGroups([id], 'checkDisconnect', node, untilMs).catch((thrown: unknown) => {
         if (RpcError.from(thrown).reason === 'MEMBERSHIP_INVALID') throw thrown;
+        logger.warn({ group: id, director: node }, 'a group did not answer whether it needs a director; skipping it');
       });
     await Promise.all([...byVoters.values()].map(check));
   }

@@ -130,6 +130,21 @@ describe('admin requests, in virtual time', () => {
     expect(await cluster.run(admin.deniedCertificates())).to.have.length(1);
   });
 
+  it('cannot deny a director that is needed because another was restarted without its user groups', async () => {
+    const cluster = new SimulatedCluster('without groups', {}, 65_536);
+    const [d1, , d3] = await cluster.directors(3, () => [{ id: 1, machine: new ListMachine() }]);
+    const { admin } = cluster.client('operator');
+    await cluster.run(d1!.group(1).propose(Buffer.from('a')));
+    await cluster.run(admin.transferLeadership('d1'));
+    cluster.kill(d3!);
+    await cluster.clock.advance(2_000);
+    await cluster.run((await cluster.restarted(3, 3)).begin());
+    await cluster.clock.advance(10_000);
+    const denial = admin.denyCertificate(testIdentity('director', 'd2').fingerprint);
+    expect(await cluster.run(denial.catch(String))).to.include('no answer from d3');
+    await cluster.run(d1!.group(1).propose(Buffer.from('b')));
+  });
+
   it('do not remove a director that is needed because the disk of another is full', async () => {
     const cluster = new SimulatedCluster('full disk', {}, 65_536);
     const [, , full] = (await cluster.directors(3)) as [Director, Director, Director];
