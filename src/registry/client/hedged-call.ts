@@ -1,11 +1,11 @@
 import {
   type Clock,
   deferred,
-  formatAddress,
   offAbort,
   onAbort,
   RpcError,
   type SocketAddress,
+  sameAddress,
   stallTolerantTimer,
   type Timer,
 } from '../../base/index.js';
@@ -45,9 +45,15 @@ export interface DirectorAnswer {
   readonly sentMs: number;
 }
 
+/** A copy of the request that a director has not answered yet. */
+interface Attempt {
+  readonly director: SocketAddress;
+  carrier: Carrier | undefined;
+}
+
 /**
  * One request of a worker that any director can answer. When a director is late, another one is asked too, and the
- * first answer counts. Lateness alone cancels nothing, and no director has the request more than once at a time.
+ * first answer counts. Lateness alone cancels nothing, and no connection carries the request twice at a time.
  */
 export class HedgedCall {
   private readonly deps: HedgedCallDependencies;
@@ -55,8 +61,7 @@ export class HedgedCall {
   private readonly outcome = deferred<DirectorAnswer>();
   private readonly ended = new AbortController();
   private readonly unasked: SocketAddress[];
-  /** The directors that have the request, by address. */
-  private readonly inFlight = new Set<string>();
+  private readonly inFlight = new Set<Attempt>();
   private timer: Timer | undefined;
   private waitedMs = 0;
   /** The value of `waitedMs` from which the next search may begin; `Infinity` during a search. */
@@ -127,15 +132,21 @@ export class HedgedCall {
     if (director !== undefined) void this.ask(director);
   }
 
-  private async ask(director: SocketAddress): Promise<void> {
+  /**
+   * @param probedMs when a probe was sent that the director has answered. A connection that has been silent since then was
+   * replaced, and may lead to a process that is gone, so a copy on it does not count.
+   */
+  private async ask(director: SocketAddress, probedMs = Number.NEGATIVE_INFINITY): Promise<void> {
     const { channels, clock } = this.deps;
-    const name = formatAddress(director);
-    if (this.inFlight.has(name) || this.ended.signal.aborted) return;
-    this.inFlight.add(name);
+    const hasRequest = [...this.inFlight].some(
+      (each) => sameAddress(each.director, director) && (each.carrier?.heardMs ?? probedMs) >= probedMs,
+    );
+    if (hasRequest || this.ended.signal.aborted) return;
+    const attempt: Attempt = { director, carrier: undefined };
+    this.inFlight.add(attempt);
     const sentMs = clock.nowMs();
-    let carrier: Carrier | undefined;
     const onCarrier = (used: Carrier): void => {
-      carrier = used;
+      attempt.carrier = used;
     };
     const options = { priority: 'control', timeoutMs: TIMEOUT_MS, signal: this.ended.signal, onCarrier } as const;
     try {
@@ -143,10 +154,10 @@ export class HedgedCall {
         channel.connect(); // The channel's backoff may be longer than the lease.
         return channel.unary(this.request.method, this.request.input, options);
       });
-      this.inFlight.delete(name);
-      this.outcome.resolve({ reply, director, carrier, sentMs });
+      this.inFlight.delete(attempt);
+      this.outcome.resolve({ reply, director, carrier: attempt.carrier, sentMs });
     } catch (thrown) {
-      this.inFlight.delete(name);
+      this.inFlight.delete(attempt);
       this.onFailure(RpcError.from(thrown));
     }
   }
@@ -166,9 +177,12 @@ export class HedgedCall {
 
   /** Probes all directors, which also replaces dead connections, and asks the one that responds. */
   private async search(): Promise<void> {
+    const { directors, clock } = this.deps;
+    const startMs = clock.nowMs();
     this.searchAtMs = Number.POSITIVE_INFINITY;
     try {
-      void this.ask(await this.deps.directors.find(this.failedSearches, this.ended.signal));
+      const found = await directors.find(this.failedSearches, this.ended.signal);
+      void this.ask(found, directors.hasFoundReady ? startMs : undefined);
       // A director is alive, so the cluster is only slow. The pauses between searches double.
       this.searchAtMs = this.waitedMs + Math.max(this.request.searchMs, Math.min(this.waitedMs, SEARCH_PAUSE_MS_MAX));
     } catch (thrown) {
@@ -187,5 +201,5 @@ const STALLS_MAX = 2;
 const PUNCTUAL_WAITS = 3;
 /** The longest pause between searches. A process that keeps being late also waits this long for the first one. */
 const SEARCH_PAUSE_MS_MAX = 5_000;
-/** Only a last resort: directors have shorter timeouts, and a search ends the calls on a dead connection. */
+/** Only a last resort: directors have shorter timeouts, and a search bypasses a dead connection. */
 const TIMEOUT_MS = 60_000;

@@ -48,4 +48,33 @@ describe('a hedged request of a worker', () => {
     await clock.advance(electedMs + 600);
     expect(reply).to.equal('renewed');
   });
+
+  for (const [connection, isReplaced, expected] of [
+    ['was replaced', true, 2],
+    ['has carried its answer to a probe', false, 1],
+  ] as const) {
+    it(`is sent ${isReplaced ? 'again' : 'only once'} to a director whose connection ${connection}`, async () => {
+      const clock = new SimulatedClock();
+      let current = { heardMs: 0 };
+      let copies = 0;
+      const unary = (_method: unknown, _input: unknown, { onCarrier }: { onCarrier(carrier: unknown): void }) => {
+        copies += 1;
+        onCarrier(current);
+        return new Promise(() => undefined);
+      };
+      const find = async () => {
+        if (isReplaced && copies === 1) current = { heardMs: 0 };
+        current.heardMs = clock.nowMs();
+        return LEADERLESS;
+      };
+      const use = (_target: unknown, call: (channel: unknown) => unknown) => call({ connect: () => undefined, unary });
+      const deps = { clock, channels: { use }, directors: { find, hasFoundReady: true } };
+      const { signal } = new AbortController();
+      const method = methodRef(RegistryService, 'renew');
+      const request = { method, input: {}, candidates: [LEADERLESS], hedgeMs: 500, searchMs: 1_000, signal };
+      void new HedgedCall(deps as never, request).run();
+      await clock.advance(20_000);
+      expect(copies).to.equal(expected);
+    });
+  }
 });
