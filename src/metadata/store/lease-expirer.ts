@@ -71,7 +71,7 @@ export class LeaseExpirer {
     const { clock } = this.deps;
     const nowMs = clock.nowMs();
     const leftMs = Math.max(this.nextExpiryMs - time.at(nowMs), this.holdUntilMs - nowMs);
-    // Only a short timer notices every pause.
+    // A long timer would miss a pause that ends near its due time.
     const maxMs = nowMs < Math.max(this.expectingUntilMs, this.holdUntilMs) ? PAUSE_MS_MAX : IDLE_PAUSE_MS_MAX;
     this.delayMs = Math.min(maxMs, Math.max(PAUSE_MS_MIN, leftMs));
     this.dueMs = nowMs + this.delayMs;
