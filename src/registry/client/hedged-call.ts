@@ -9,7 +9,7 @@ import {
   stallTolerantTimer,
   type Timer,
 } from '../../base/index.js';
-import type { Carrier, ChannelPool, MethodRef } from '../../rpc/index.js';
+import type { CallOptions, Carrier, ChannelPool, MethodRef } from '../../rpc/index.js';
 import type { DirectorLocator } from './director-locator.js';
 import { anyDirectorAt } from './director-probe-race.js';
 
@@ -148,7 +148,7 @@ export class HedgedCall {
     const onCarrier = (used: Carrier): void => {
       attempt.carrier = used;
     };
-    const options = { priority: 'control', timeoutMs: TIMEOUT_MS, signal: this.ended.signal, onCarrier } as const;
+    const options = { ...CALL_OPTIONS, signal: this.ended.signal, onCarrier };
     try {
       const reply = await channels.use(anyDirectorAt(director), (channel) => {
         channel.connect(); // The channel's backoff may be longer than the lease.
@@ -203,3 +203,5 @@ const PUNCTUAL_WAITS = 3;
 const SEARCH_PAUSE_MS_MAX = 5_000;
 /** Only a last resort: directors have shorter timeouts, and a search bypasses a dead connection. */
 const TIMEOUT_MS = 60_000;
+/** The remedy for an unknown lease is to register again, which a retry by the channel would only delay. */
+const CALL_OPTIONS: CallOptions = { priority: 'control', timeoutMs: TIMEOUT_MS, expectedReason: 'LEASE_UNKNOWN' };

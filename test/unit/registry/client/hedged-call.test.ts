@@ -1,9 +1,10 @@
 import { expect } from 'chai';
-import { RpcError, type SocketAddress } from '../../../../src/base/index.js';
+import { Prng, RpcError, type SocketAddress, silentLogger } from '../../../../src/base/index.js';
+import { RpcChannel, RpcServer } from '../../../../src/node/standalone.js';
 import { HedgedCall } from '../../../../src/registry/client/hedged-call.js';
 import { RegistryService } from '../../../../src/registry/index.js';
-import { methodRef } from '../../../../src/rpc/index.js';
-import { SimulatedClock, SimulatedProcess } from '../../../../src/testing/index.js';
+import { ChannelPool, defineService, implement, methodRef, unary } from '../../../../src/rpc/index.js';
+import { createMemoryNetwork, SimulatedClock, SimulatedProcess, testIdentity } from '../../../../src/testing/index.js';
 
 const GONE = { host: '10.0.0.1', port: 1 };
 const LEADERLESS = { host: '10.0.0.2', port: 1 };
@@ -47,6 +48,33 @@ describe('a hedged request of a worker', () => {
     });
     await clock.advance(electedMs + 600);
     expect(reply).to.equal('renewed');
+  });
+
+  it('is not repeated when the director does not know the lease', async () => {
+    const clock = new SimulatedClock();
+    const network = createMemoryNetwork({ clock, latencyMs: 1 });
+    const node = (identity: ReturnType<typeof testIdentity>) => {
+      const endpoint = network.createEndpoint({ identity });
+      return { clock, random: new Prng('lease'), logger: silentLogger, identity, endpoint };
+    };
+    const director = node(testIdentity('director', 'd1'));
+    const worker = node(testIdentity('worker', 'w1'));
+    const Leases = defineService(RegistryService.name, { renew: unary<null, null>() });
+    let renewals = 0;
+    const renew = () => {
+      renewals += 1;
+      throw RpcError.of('LEASE_UNKNOWN', 'w1 has no lease');
+    };
+    const { endpoint, ...common } = director;
+    const server = new RpcServer({ ...common, services: [implement(Leases, { renew })] });
+    endpoint.listen((connection) => server.accept(connection));
+    const channels = new ChannelPool((target) => new RpcChannel({ ...worker, target }), clock);
+    const { signal } = new AbortController();
+    const method = methodRef(Leases, 'renew');
+    const request = { method, input: null, candidates: [endpoint.address], hedgeMs: 5_000, searchMs: 10_000, signal };
+    const reason = new HedgedCall({ clock, channels } as never, request).run().catch((error) => error.reason);
+    await clock.advance(4_000);
+    expect([await reason, renewals]).to.deep.equal(['LEASE_UNKNOWN', 1]);
   });
 
   for (const [connection, isReplaced, expected] of [
