@@ -7,10 +7,11 @@ import {
   type RpcCode,
   RpcError,
   type RpcReason,
+  rejectedInputOf,
   rowOf,
   withoutInternalDetails,
 } from '../base/index.js';
-import { isShed } from '../rpc/index.js';
+import { isDigestOfPart, isShed } from '../rpc/index.js';
 import type { ErrorJson } from './browser/gateway-error.js';
 import { toJsonForm } from './browser/json-form.js';
 
@@ -34,12 +35,14 @@ export class Rejection extends RpcError {
  * and those of other errors may contain anything, so both are replaced.
  *
  * @param method the method that the gateway has called
+ * @param input what the HTTP client has sent
  * @returns `thrown` itself if nothing is withheld
  */
-export function publicError(thrown: unknown, method: string | undefined): RpcError {
+export function publicError(thrown: unknown, method: string | undefined, input?: unknown): RpcError {
   if (thrown instanceof Rejection) return thrown;
   if (!(thrown instanceof RpcError) || isWrapped(thrown)) return new RpcError('INTERNAL', 'the gateway failed');
-  if (isInternalError(thrown)) return thrown.copy({ details: undefined }, 'the service could not complete the call');
+  if (isInternalError(thrown) && !isRejectionOf(input, thrown))
+    return thrown.copy({ details: undefined }, 'the service could not complete the call');
   if (isPublicReason(thrown.reason)) return withoutInternalDetails(thrown);
   const { reason, maybeExecuted, details, retryAfterMs = 0 } = thrown;
   // 429 would tell the user that their own requests are too many.
@@ -58,6 +61,12 @@ export function publicError(thrown: unknown, method: string | undefined): RpcErr
   }
   if (reason !== 'CLOSED') return thrown.copy({ details: undefined }, rowOf(reason).meaning);
   return new RpcError('UNAVAILABLE', 'the gateway is shutting down', { reason, retryable: true, maybeExecuted });
+}
+
+/** Whether the schema of a nested call has rejected what the HTTP client has sent. Its error can then quote nothing else. */
+function isRejectionOf(input: unknown, error: RpcError): boolean {
+  const digest = rejectedInputOf(error);
+  return digest !== undefined && input !== undefined && isDigestOfPart(digest, input);
 }
 
 /** The beginning of an error that gives a count and its limit. The path after it may contain the keys of a reply. */

@@ -93,6 +93,7 @@ async function respond(
     headers: await callHeaders(exchange.request, currentName, exchange.settings),
     input: isUpload ? await readUpload(exchange, format, method, isDefined) : await readInput(exchange, format),
   }));
+  if (!isUpload) exchange.input = input;
   // The first chunk of a binary body is no request, whatever the workers' definition is.
   const upload = format === 'bytes' ? { ...method, lacksRequest: true } : method;
   const reply = isUpload
@@ -124,6 +125,7 @@ async function respondWithStream(call: GatewayCall, isDefined: boolean): Promise
     const first = await readInput(exchange, format);
     return { headers: await withMessage(request, resumed(first), authenticate), input: first };
   });
+  exchange.input = input;
   const framing = format === 'connect' ? new Envelopes(exchange) : new Events(exchange, method, input);
   // The status and headers of a stream do not depend on its handler.
   if (request.method === 'HEAD') return streamResponse(exchange, framing, noReplies());

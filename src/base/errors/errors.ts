@@ -3,7 +3,14 @@ import { isError } from '../realms.js';
 import { REASONS, type RpcReason } from './error-table.js';
 import { type LoggedFailure, loggedFailureOf } from './failure-id.js';
 import { FlotillaError } from './flotilla-error.js';
-import { type ErrorOrigin, isInternalOrigin, originOf, setOrigin } from './origin.js';
+import {
+  type ErrorOrigin,
+  isInternalOrigin,
+  originOf,
+  rejectedInputOf,
+  setOrigin,
+  setRejectedInput,
+} from './origin.js';
 import type { RpcCode } from './reason-row.js';
 
 export { FlotillaError };
@@ -103,6 +110,7 @@ export class RpcError extends Error {
       ...changes,
     });
     if (isOperationError(this) && changes.maybeExecuted !== false) asOperationError(copy);
+    if (message === this.message && copy.details === details) setRejectedInput(copy, rejectedInputOf(this));
     return setOrigin(copy, originOfCopy(this, copy));
   }
 

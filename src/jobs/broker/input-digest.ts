@@ -1,6 +1,6 @@
 /** A result replaces its job's input. A digest remains, so that a parent never takes the result of another input. */
 import { hash } from 'node:crypto';
-import { objectOf } from '../../base/index.js';
+import { sortKeys } from '../../rpc/index.js';
 import { fromBytes, toBytes } from '../protocol/messages.js';
 import { INLINE_BYTES_MAX, type JobRecord } from './record.js';
 
@@ -43,13 +43,6 @@ function withSortedKeys(input: Uint8Array): Uint8Array {
     // Its worker will reject it.
     return input;
   }
-}
-
-function sortKeys(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(sortKeys);
-  if (typeof value !== 'object' || value === null || Object.getPrototypeOf(value) !== Object.prototype) return value;
-  const entries = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
-  return objectOf(entries.map(([key, member]) => [key, sortKeys(member)]));
 }
 
 /** 132 bits. */

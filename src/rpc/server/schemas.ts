@@ -1,9 +1,18 @@
 /** Runs the schemas of a method. They are application code, so whatever they throw must pass `handlerError`. */
-import { isOperationError, isPromise, isPublicReason, RpcError, schemaMismatch, setOrigin } from '../../base/index.js';
+import {
+  isOperationError,
+  isPromise,
+  isPublicReason,
+  RpcError,
+  schemaMismatch,
+  setOrigin,
+  setRejectedInput,
+} from '../../base/index.js';
 import { describeIssue, plainIssue } from '../schema-issues.js';
 import type { AnyMethod } from '../service.js';
 import type { FailedCall, FailureLog } from './failure-log.js';
 import { asRejection, handlerError } from './handler-error.js';
+import { inputDigest } from './input-digest.js';
 
 /**
  * Returns the input for the handler, or a promise of it.
@@ -15,14 +24,14 @@ export function checkInput(call: Call, log: FailureLog, schema: Schema, message:
   if (schema === undefined) return message;
   // The messages of a stream need a synchronous result.
   const result = number === undefined ? validate(schema, message) : schema['~standard'].validate(message);
-  return isPromise(result) ? awaitInput(call, log, result) : unwrap(result, 'input', number);
+  return isPromise(result) ? awaitInput(call, log, result, message) : unwrapInput(result, message, number);
 }
 
 /** @throws RpcError `OUTPUT_INVALID` with `details.issues` */
 export function checkOutput(schema: Schema, message: unknown): unknown {
   if (schema === undefined) return message;
   const result = validate(schema, message);
-  return isPromise(result) ? result.then((settled) => unwrap(settled, 'output')) : unwrap(result, 'output');
+  return isPromise(result) ? result.then(unwrapOutput) : unwrapOutput(result);
 }
 
 /** The caller's error for what a stream's input schema has thrown. An `RpcError` that the schema has created stays as it is. */
@@ -60,24 +69,38 @@ function isOfZod(schema: NonNullable<Schema>): boolean {
   return isInstance && schema['~standard'].vendor === 'zod' && 'safeParseAsync' in schema;
 }
 
-function awaitInput(call: Call, log: FailureLog, result: Promise<SchemaResult>): Promise<unknown> {
-  return result.then(unwrap, (thrown: unknown) => {
-    // Nothing else logs an exception after the end of its call. Unlike a handler's, this one is no reaction to the signal.
-    if (call.done === true) handlerError(thrown, call, log);
-    throw thrown;
-  });
+function awaitInput(call: Call, log: FailureLog, result: Promise<SchemaResult>, message: unknown): Promise<unknown> {
+  return result.then(
+    (settled) => unwrapInput(settled, message),
+    (thrown: unknown) => {
+      // Nothing else logs an exception after the end of its call. Unlike a handler's, this one is no reaction to the signal.
+      if (call.done === true) handlerError(thrown, call, log);
+      throw thrown;
+    },
+  );
 }
 
-function unwrap(result: SchemaResult, which: 'input' | 'output' = 'input', number?: number): unknown {
+function unwrapInput(result: SchemaResult, message: unknown, number?: number): unknown {
   if (result.issues === undefined) return result.value;
-  const issues = result.issues.slice(0, ISSUES_MAX).map(plainIssue);
+  // The schema of an actor's method checks only a part of the message.
+  const rejected = 'checkedPart' in result ? result.checkedPart : message;
+  throw setRejectedInput(mismatch(result.issues, 'input', number), inputDigest(rejected));
+}
+
+function unwrapOutput(result: SchemaResult): unknown {
+  if (result.issues === undefined) return result.value;
+  throw mismatch(result.issues, 'output');
+}
+
+function mismatch(found: NonNullable<SchemaResult['issues']>, which: 'input' | 'output', number?: number): RpcError {
+  const issues = found.slice(0, ISSUES_MAX).map(plainIssue);
   const problem = describeIssue(issues[0]);
   const error = RpcError.of(
     which === 'input' ? 'INPUT_INVALID' : 'OUTPUT_INVALID',
     `${schemaMismatch(which)}: ${problem}${number === undefined ? '' : ` (in message ${number})`}`,
     { details: { issues } },
   );
-  throw setOrigin(error, 'schema');
+  return setOrigin(error, 'schema');
 }
 
 type Call = FailedCall & { readonly done?: boolean };

@@ -1,6 +1,7 @@
 /**
  * The body of an ERROR frame: `| load u16 | code u8 | map |` with the gRPC number of the code (1-16) and a MessagePack
- * map `{ reason?, message?, details?, retryable?, maybeExecuted?, retryAfterMs?, headers?, origin?, failureId?, failedNode? }`.
+ * map `{ reason?, message?, details?, retryable?, maybeExecuted?, retryAfterMs?, headers?, origin?, rejectedInput?, failureId?,
+ * failedNode? }`.
  * The receiver trusts none of it: an unknown code becomes UNKNOWN, and an unknown reason APPLICATION.
  */
 import {
@@ -15,6 +16,7 @@ import {
   RpcError,
   type RpcReason,
   setOrigin,
+  setRejectedInput,
 } from '../../base/index.js';
 import { isStringMap } from './frame.js';
 import { decodeMessage } from './message.js';
@@ -46,6 +48,7 @@ export function readErrorBody(
         : {}),
       ...loggedFailureOf(fields),
     });
+    setRejectedInput(error, fields.rejectedInput);
     return asOperationError(setOrigin(error, wireOrigin(origin) ?? originOfUnmarked(error)));
   } catch {
     return new RpcError(code, 'the peer’s error message cannot be decoded', { reason: 'PEER_VIOLATION' });

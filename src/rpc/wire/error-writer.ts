@@ -1,4 +1,12 @@
-import { LIMITS, loggedFailureOf, originOf, RPC_CODES, RpcError, type SendBuffer } from '../../base/index.js';
+import {
+  LIMITS,
+  loggedFailureOf,
+  originOf,
+  RPC_CODES,
+  RpcError,
+  rejectedInputOf,
+  type SendBuffer,
+} from '../../base/index.js';
 import { type Headers, wireOrigin } from './error-body.js';
 import { isStringMap } from './frame.js';
 import { DIALECT, type Dialect } from './marks.js';
@@ -29,6 +37,7 @@ function encodeError(error: RpcError, dialect: Dialect, headers: Headers | undef
   const { message, details } = error;
   // Without an origin, the server's own rejection of an input would pass for that of a handler before 0.6.0.
   const origin = wireOrigin(originOf(error)) ?? (error.reason === 'INPUT_INVALID' ? 'schema' : undefined);
+  const rejectedInput = rejectedInputOf(error);
   const fields = {
     reason: error.reason,
     message:
@@ -38,6 +47,7 @@ function encodeError(error: RpcError, dialect: Dialect, headers: Headers | undef
     ...(error.retryAfterMs === undefined ? {} : { retryAfterMs: error.retryAfterMs }),
     ...(headers !== undefined && canSend(headers) ? { headers } : {}),
     ...(origin === undefined ? {} : { origin }),
+    ...(rejectedInput === undefined ? {} : { rejectedInput }),
     ...loggedFailureOf(error),
   };
   if (details === undefined) return encodeMessage(fields, 'error', dialect);

@@ -18,7 +18,9 @@ import {
   originOf,
   ownMessage,
   RpcError,
+  rejectedInputOf,
   setOrigin,
+  setRejectedInput,
 } from '../../base/index.js';
 import { decodeMessage, encodeMessage, joinedMessage } from '../../rpc/index.js';
 
@@ -181,6 +183,7 @@ export interface PackedError {
   readonly causes: ReadonlyMap<string, PackedCause | PackedCause[]>;
   readonly isOfOperation: boolean;
   readonly origin: ErrorOrigin | undefined;
+  readonly rejectedInput: string | undefined;
 }
 
 /** @param pending the causes that are still to be packed, which ends cycles and limits the size */
@@ -209,6 +212,7 @@ export function packError(error: Error, pending = new Set(causesOf(error))): Pac
     causes,
     isOfOperation: isOperationError(error),
     origin: originOf(error),
+    rejectedInput: rejectedInputOf(error),
   };
 }
 
@@ -224,7 +228,15 @@ function unpackCause(cause: PackedCause): unknown {
   return typeof cause === 'string' ? cause : unpackError(cause);
 }
 
-export function unpackError({ type, message, fields, causes, isOfOperation, origin }: PackedError): Error {
+export function unpackError({
+  type,
+  message,
+  fields,
+  causes,
+  isOfOperation,
+  origin,
+  rejectedInput,
+}: PackedError): Error {
   const error = Reflect.construct(Error, [message], ERROR_CLASSES[type] ?? Error);
   for (const [key, packed] of causes) {
     const value = Array.isArray(packed) ? packed.map(unpackCause) : unpackCause(packed);
@@ -232,6 +244,7 @@ export function unpackError({ type, message, fields, causes, isOfOperation, orig
   }
   for (const [key, bytes] of fields) Reflect.set(error, key, fromWire(bytes));
   setOrigin(error, origin);
+  setRejectedInput(error, rejectedInput);
   return isOfOperation ? asOperationError(error) : error;
 }
 

@@ -17,19 +17,20 @@ import {
 
 export const SECRET = 'hunter2';
 
-export const Failing = defineService('failing', { run: unary<string, unknown>() });
+export const Failing = defineService('failing', { run: unary<string, unknown>(), submit: unary<Form, unknown>() });
 
 export const Inner = defineService('inner', {
   unary: unary({ input: v.number(), output: v.number() }),
   queued: unary({ input: v.number(), concurrency: 1 }),
   batched: batched({ input: v.number(), sizeMax: 1, waitMs: 1 }),
   stream: serverStream({ input: v.number() }),
+  slow: unary({ input: v.pipeAsync(v.number()) }),
   brokenSchema: serverStream({ input: v.custom(crash) }),
   upload: clientStream<unknown, void>(),
   both: bidiStream<unknown, unknown>(),
 });
 const Unserved = defineService(SECRET, { run: unary<number, unknown>() });
-const Careless = defineActor('careless', { saveTwice: unary<number, unknown>() });
+const Careless = defineActor('careless', { saveTwice: unary<number, unknown>(), add: unary({ input: v.number() }) });
 
 export const INNER_SERVICES = [
   implement(Inner, {
@@ -37,13 +38,14 @@ export const INNER_SERVICES = [
     queued: () => 1,
     batched: (inputs) => inputs,
     stream: () => [],
+    slow: () => 1,
     brokenSchema: () => [],
     upload: readAll,
     both: (inputs) => inputs,
   }),
   implementActor(Careless, {
     state: () => 0,
-    handlers: { saveTwice: (actor) => Promise.all([actor.save(1), actor.save(2)]) },
+    handlers: { saveTwice: (actor) => Promise.all([actor.save(1), actor.save(2)]), add() {} },
   }),
 ];
 
@@ -154,6 +156,47 @@ export function run(name: string, { client }: Pick<CallContext, 'client'>): unkn
   return (ACCIDENTS[name]?.[1] ?? DELIBERATE[name])?.(client);
 }
 
+/** `use` names what the handler does with it. Every schema of `Inner` rejects the form and its fields. */
+export interface Form {
+  readonly use: string;
+  readonly email: string;
+}
+
+type FormUse = (form: Form, client: CallContext['client']) => unknown;
+
+/** The nested input is what the HTTP client has sent. */
+export const PASSED_ON: Record<string, FormUse> = {
+  'a call': (form, client) => client.service(Inner).unary(form as never),
+  'a call, with its keys in another order': ({ use, email }, client) =>
+    client.service(Inner).unary({ email, use } as never),
+  'a call, which gets one field': ({ email }, client) => client.service(Inner).unary(email as never),
+  'an asynchronous schema': (form, client) => client.service(Inner).slow(form as never),
+  'a queued call': (form, client) => client.service(Inner).queued(form as never),
+  'a batched call': (form, client) => client.service(Inner).batched(form as never),
+  'a server stream': (form, client) => readAll(client.service(Inner).stream(form as never)),
+  'an actor': (form, client) => Careless.at(client, SECRET).add(form as never),
+};
+
+/** The handler adds the secret to the nested input, or to the error. */
+export const EXTENDED: Record<string, FormUse> = {
+  'a copy of the form': (form, client) => client.service(Inner).unary({ ...form, SECRET } as never),
+  'the form itself': (form, client) => client.service(Inner).unary(Object.assign(form, { SECRET }) as never),
+  'the message': (form, client) =>
+    client
+      .service(Inner)
+      .unary(form as never)
+      .catch((error: RpcError) => raise(error.copy({}, `${error.message} ${SECRET}`))),
+  'the details': (form, client) =>
+    client
+      .service(Inner)
+      .unary(form as never)
+      .catch((error: RpcError) => raise(error.copy({ details: SECRET }))),
+};
+
+export function submit(form: Form, { client }: Pick<CallContext, 'client'>): unknown {
+  return (PASSED_ON[form.use] ?? EXTENDED[form.use])?.(form, client);
+}
+
 const INVALID = SECRET as never;
 
 async function readAll(messages: AsyncIterable<unknown>): Promise<void> {
@@ -179,6 +222,6 @@ function raise(error: RpcError): never {
 }
 
 export const Threaded = defineService('threaded', Failing.methods);
-export const threaded = implement(Threaded, { run });
+export const threaded = implement(Threaded, { run, submit });
 export const Forked = defineService('forked', Failing.methods);
-export const forked = implement(Forked, { run });
+export const forked = implement(Forked, { run, submit });

@@ -12,18 +12,26 @@ import { until } from '../cluster/support.js';
 import {
   ACCIDENTS,
   DELIBERATE,
+  EXTENDED,
   Failing,
   Forked,
+  type Form,
   INNER_SERVICES,
   Inner,
+  PASSED_ON,
   run,
   SECRET,
   SHOWN,
+  submit,
   Threaded,
 } from './failing-handlers.js';
 import { failure } from './support.js';
 
-const Outer = defineService('outer', { run: unary<string, unknown>(), stream: serverStream<string, unknown>() });
+const Outer = defineService('outer', {
+  run: unary<string, unknown>(),
+  stream: serverStream<string, unknown>(),
+  submit: serverStream<Form, unknown>(),
+});
 
 describe('the errors of handlers at the gateway', () => {
   let cluster: Cluster;
@@ -39,9 +47,12 @@ describe('the errors of handlers at the gateway', () => {
       async *stream(name, context) {
         yield await context.client.service(Outer).run(name);
       },
+      async *submit(form, context) {
+        yield await context.client.service(Threaded).submit(form);
+      },
     });
     const pools = [inThreads(Threaded, module, { threads: 1 }), inProcesses(Forked, module, { processes: 1 })];
-    const services = [...INNER_SERVICES, implement(Failing, { run }), outer, ...pools];
+    const services = [...INNER_SERVICES, implement(Failing, { run, submit }), outer, ...pools];
     cluster = await Cluster.local({ workers: 0, services, logger });
     client = await cluster.client();
     await client.admin.setAccess('worker:w1', ['call:*', ...requiredPermissions(services)]);
@@ -56,8 +67,8 @@ describe('the errors of handlers at the gateway', () => {
     return await (await gateway(new Request(`http://localhost${path}`, init))).text();
   }
 
-  function post(name: string, headers: object = {}): RequestInit {
-    return { method: 'POST', body: JSON.stringify(name), headers: { 'content-type': 'application/json', ...headers } };
+  function post(input: unknown, headers: object = {}): RequestInit {
+    return { method: 'POST', body: JSON.stringify(input), headers: { 'content-type': 'application/json', ...headers } };
   }
 
   const call = (path: string) => async (name: string) => JSON.parse(await send(path, post(name)));
@@ -98,6 +109,45 @@ describe('the errors of handlers at the gateway', () => {
       }
     });
   }
+
+  /** The errors of the main thread, both kinds of pool, and a stream with one more nested call. */
+  async function errorsOfForm(use: string, email = 'ann'): Promise<ErrorJson[]> {
+    const form = { use, email };
+    const bodies = await Promise.all(
+      ['failing', 'threaded', 'forked'].map((name) => send(`/${name}/submit`, post(form))),
+    );
+    const events = await send('/outer/submit', post(form, { accept: 'text/event-stream' }));
+    return [...bodies.map((body) => JSON.parse(body)), JSON.parse(/^data: (.*)$/m.exec(events)![1]!).error];
+  }
+
+  for (const use of Object.keys(PASSED_ON)) {
+    it(`shows why the HTTP client's own input was rejected by ${use}`, async () => {
+      for (const { message, flotilla } of await errorsOfForm(use)) {
+        expect(message).to.include('Expected number');
+        expect(flotilla?.details).to.have.nested.property('issues[0].path', '');
+      }
+    });
+  }
+
+  function expectHidden(errors: ErrorJson[]): void {
+    for (const { message, flotilla } of errors) {
+      expect([message, flotilla?.reason, flotilla?.details]).to.deep.equal([
+        'the service could not complete the call',
+        'INPUT_INVALID',
+        undefined,
+      ]);
+    }
+  }
+
+  for (const use of Object.keys(EXTENDED)) {
+    it(`hides why a form was rejected if the handler has added to ${use}`, async () => {
+      expectHidden(await errorsOfForm(use));
+    });
+  }
+
+  it('compares no form above 64 KiB', async () => {
+    expectHidden(await errorsOfForm('a call', 'a'.repeat(65_536)));
+  });
 
   it('shows the new message of a copy, but not the details that it has inherited', async () => {
     for (const [route, errorOf] of Object.entries(routes)) {
