@@ -16,7 +16,10 @@ export async function reportDefaults(dist) {
 
 /** Returns one line for each default of `before` that differs in `after`. New options may have any default. */
 export function compareDefaults(before, after) {
-  const changed = Object.keys(before).filter((name) => after[name] !== before[name]);
+  // The default of `compatibility` is only the name of all the others.
+  const changed = Object.keys(before).filter(
+    (name) => after[name] !== before[name] && !name.endsWith(' compatibility'),
+  );
   const advice = 'restore it, and make the new value opt-in';
   return changed.map(
     (name) => `default of ${name} has changed from ${before[name]} to ${textOf(after[name])}: ${advice}`,

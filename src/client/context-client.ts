@@ -162,6 +162,11 @@ export class ContextClient implements Caller<ClusterCallOptions> {
     return this.node.client.lifetime.closeUnreadInput;
   }
 
+  /** @internal */
+  get releaseDefaults(): ClusterClient['releaseDefaults'] {
+    return this.node.client.releaseDefaults;
+  }
+
   private lifetime(): CallerLifetime {
     const { clock, ended, closeUnreadInput } = this.node.client.lifetime;
     return { clock, ended: eitherSignal(ended, this.context.signal), closeUnreadInput };

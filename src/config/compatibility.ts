@@ -17,6 +17,7 @@ export interface ReleaseDefaults {
     readonly keepChanges?: boolean;
     readonly streamGraceMs?: number;
   };
+  readonly jobs?: { readonly matchBy: 'id' };
   readonly pools?: { readonly whenBroken: 'fail' };
   readonly threads?: { readonly killPrograms: 'all' | 'none'; readonly terminateWithAddons?: boolean };
   readonly schedules?: { readonly abandonRuns: boolean; readonly strictCron: boolean };
@@ -52,9 +53,15 @@ export function logCompatibility(
 export const COMPATIBILITY_VARIABLE = 'FLOTILLA_COMPATIBILITY';
 
 /** Later releases keep the defaults of this one. */
-export const DEFAULT_COMPATIBILITY = '0.5';
+export const DEFAULT_COMPATIBILITY = '0.6';
+
+const BEFORE_0_6 = {
+  nodes: { rpc: { closeUnreadInput: 'immediately' } },
+  jobs: { matchBy: 'id' },
+} as const satisfies ReleaseDefaults;
 
 const BEFORE_0_5 = {
+  ...BEFORE_0_6,
   nodes: {
     rpc: {
       loadShedding: false,
@@ -73,9 +80,10 @@ const BEFORE_0_5 = {
   commands: { connectTimeoutMs: 5_000 },
 } as const satisfies ReleaseDefaults;
 
-/** Security fixes and corrections of wrong results have no option, so they apply to every row. */
+/** Security fixes have no option, so they apply to every row. */
 export const RELEASE_DEFAULTS: Readonly<Record<Compatibility, ReleaseDefaults>> = {
-  '0.5': {},
+  '0.6': {},
+  '0.5': BEFORE_0_6,
   '0.4': {
     ...BEFORE_0_5,
     actors: { copyState: 'always' },

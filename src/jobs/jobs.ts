@@ -62,17 +62,16 @@ export function jobs(client: JobCaller): Jobs {
   const known = BY_CLIENT.get(client);
   if (known !== undefined) return known;
   const directors = directorsOf(client);
-  const updates = new JobUpdates(directors);
-  const conflicts = new IdConflicts(client);
+  const shared = { client, directors, updates: new JobUpdates(directors), conflicts: new IdConflicts(client) };
   const own: Jobs = {
     service: <M extends Methods>(service: Service<M>) => {
       const methods = Object.keys(service.methods).map((name) => [
         name,
-        jobMethod(methodRef(service as Service, name), directors, updates, conflicts),
+        jobMethod(methodRef(service as Service, name), shared),
       ]);
       return Object.fromEntries(methods) as JobClient<M>;
     },
-    method: (name) => jobMethod({ name: String(name), definition: { kind: 'unary' } }, directors, updates, conflicts),
+    method: (name) => jobMethod({ name: String(name), definition: { kind: 'unary' } }, shared),
     queues: () => directors.queues({}),
   };
   BY_CLIENT.set(client, own);
@@ -148,12 +147,15 @@ export interface JobItem<In> extends JobOptions {
   readonly input: In;
 }
 
-function jobMethod(
-  ref: MethodRef,
-  directors: JobServiceClient,
-  updates: JobUpdates,
-  conflicts: IdConflicts,
-): JobMethod {
+/** What the job methods of one client share. */
+interface SharedByMethods {
+  readonly client: JobCaller & { readonly releaseDefaults?: { readonly jobs?: Pick<SubmitOptions, 'matchBy'> } };
+  readonly directors: JobServiceClient;
+  readonly updates: JobUpdates;
+  readonly conflicts: IdConflicts;
+}
+
+function jobMethod(ref: MethodRef, { client, directors, updates, conflicts }: SharedByMethods): JobMethod {
   const { name: method, definition } = ref;
   const names = new JobNames(ref, directors);
   const get = (id: string): Job => {
@@ -169,7 +171,14 @@ function jobMethod(
     if (definition.kind !== 'unary' && definition.kind !== 'serverStream') {
       throw RpcError.of('KIND_MISMATCH', `${method} takes a stream of messages, which a job cannot store`);
     }
-    const { headers: explicit, signal, parent, transaction: given, ...defaults } = readOptions('submit', options);
+    const {
+      headers: explicit,
+      signal,
+      parent,
+      matchBy,
+      transaction: given,
+      ...defaults
+    } = readOptions('submit', options);
     const headers = withPropagatedHeaders(parent, explicit);
     const all = items.map(({ input, ...own }) =>
       submissionOf(ref, input, Object.assign({}, defaults, readOptions('job', own)), parent),
@@ -185,6 +194,7 @@ function jobMethod(
       requestId,
       parent: parentRefOf(parent),
       withStamps: parent !== undefined,
+      matchBy: parent && (matchBy ?? client.releaseDefaults?.jobs?.matchBy),
     };
     // Only the id of a job tells the leader that it has applied a transaction already.
     const idempotent = all.length === 0 && transaction !== undefined ? false : undefined;
@@ -209,20 +219,8 @@ function jobMethod(
     (await submit([{ input }], options))[0] as Job;
   return Object.assign(one, {
     get,
-    async all(items: Iterable<JobItem<unknown>>, options?: SubmitOptions): Promise<Job[]> {
-      const list = typeof items?.[Symbol.iterator] === 'function' ? [...items] : undefined;
-      if (
-        !list?.every((item) => isRecord(item) && 'input' in item) ||
-        list.length > LIMITS.jobsPerRequestMax ||
-        options?.id !== undefined
-      ) {
-        throw operationError(
-          'INPUT_INVALID',
-          `all() takes up to ${LIMITS.jobsPerRequestMax} items such as { input, id }, and no common id`,
-        );
-      }
-      return await submit(list, options);
-    },
+    all: async (items: Iterable<JobItem<unknown>>, options?: SubmitOptions) =>
+      await submit(listOf(items, options), options),
     list: async (options?: JobListOptions) => await listJobs(directors, { method, ...readOptions('list', options) }),
     cancelAll: async (selection: JobSelection) =>
       await changeJobs(directors, method, 'cancel', readSelection(selection)),
@@ -231,6 +229,22 @@ function jobMethod(
     configure: async (settings: JobSettingsChange) =>
       await directors.configure({ method, settings: readOptions('settings', settings) as Partial<JobSettings> }),
   });
+}
+
+/** Checks the arguments of `all`. */
+function listOf(items: Iterable<JobItem<unknown>>, options: SubmitOptions | undefined): JobItem<unknown>[] {
+  const list = typeof items?.[Symbol.iterator] === 'function' ? [...items] : undefined;
+  if (
+    !list?.every((item) => isRecord(item) && 'input' in item) ||
+    list.length > LIMITS.jobsPerRequestMax ||
+    options?.id !== undefined
+  ) {
+    throw operationError(
+      'INPUT_INVALID',
+      `all() takes up to ${LIMITS.jobsPerRequestMax} items such as { input, id }, and no common id`,
+    );
+  }
+  return list;
 }
 
 /** `undefined` in a direct call. */

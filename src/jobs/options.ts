@@ -61,6 +61,11 @@ export interface SubmitOptions extends JobOptions {
    * headers. If the handler runs a job, they can also use its slot, and are kept, protected and cancelled with that job.
    */
   readonly parent?: JobParent | undefined;
+  /**
+   * What a `parent` gets if a child's id exists. With `id`, the id alone names the work, so it gets that job whatever its input
+   * is. With `input`, it never gets the result of another input. Default `input`.
+   */
+  readonly matchBy?: 'input' | 'id' | undefined;
   /** Ends the wait for the acknowledgement. It does not cancel the job. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -168,6 +173,7 @@ const READERS = {
     headers: OBJECT,
     transaction: OBJECT,
     parent: CONTEXT,
+    matchBy: oneOf('input', 'id'),
     signal: OPTION.signal,
   }),
   wait: new OptionReader('INPUT_INVALID', { signal: OPTION.signal }),

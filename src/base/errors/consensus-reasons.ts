@@ -235,7 +235,7 @@ export const CONSENSUS_REASONS = {
     code: 'ALREADY_EXISTS',
     ...FINAL_REJECTION,
     meaning: "a child's id belongs to a job with another input",
-    remedy: 'give the child another id, or remove that job',
+    remedy: "give the child another id, remove that job, or set `matchBy: 'id'` if the id alone names the work",
   },
   JOB_CONDITION_FAILED: {
     code: 'FAILED_PRECONDITION',

@@ -18,7 +18,7 @@ import { networkSchema } from './network.js';
 import { raftSchema } from './raft.js';
 import { type TransportSettings, transportSchema } from './transport.js';
 
-export const COMPATIBILITIES = ['0.3', '0.4', '0.5'] as const;
+export const COMPATIBILITIES = ['0.3', '0.4', '0.5', '0.6'] as const;
 
 /** A release whose defaults a program can select. */
 export type Compatibility = (typeof COMPATIBILITIES)[number];
@@ -26,8 +26,8 @@ export type Compatibility = (typeof COMPATIBILITIES)[number];
 export const optionsSchema = v.strictObject({
   compatibility: v.optional(
     choice(COMPATIBILITIES, {
-      what: 'Selects the defaults of an earlier release, also for the actors, pools and schedules of a worker and the gateway of a client.',
-      defaultText: '0.5, or `FLOTILLA_COMPATIBILITY` if set',
+      what: 'Selects the defaults of an earlier release, also for the actors, pools and schedules of a worker and the jobs and gateway of a client.',
+      defaultText: '0.6, or `FLOTILLA_COMPATIBILITY` if set',
     }),
   ),
   transport: v.optional(transportSchema, {}),

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { CallPeer, Headers } from '../../rpc/index.js';
+import { CallingPeer, type CallPeer, type Headers } from '../../rpc/index.js';
+import { identityOf } from '../protocol/messages.js';
 import { hasEnded } from '../protocol/status.js';
 import { isNeeded } from './child-index.js';
 import type { Claims } from './claims.js';
@@ -22,7 +23,10 @@ export interface Duplicate {
 /** What a parent does with a job that has its child's id. After a `conflict`, it cannot read the result. */
 export type Decision = 'use' | 'replace' | 'conflict';
 
-/** Decides what a submit gets if its id exists. A parent gets its own child, or a job with the same input, and no other. */
+/**
+ * Decides what a submit gets if its id exists. A parent gets its own child, or a job with the same input. It gets another job
+ * only if it has stated that the id alone names the work.
+ */
 export class Duplicates {
   private readonly deps: BrokerDependencies;
   private readonly table: JobTable;
@@ -39,13 +43,22 @@ export class Duplicates {
   }
 
   /** Changes nothing. @param headers those of the submit */
-  decide({ job, input }: Duplicate, attempt: ParentAttempt, peer: CallPeer, headers: Headers | undefined): Decision {
+  decide(
+    { job, input }: Duplicate,
+    attempt: ParentAttempt,
+    peer: CallPeer,
+    headers: Headers | undefined,
+    isById: boolean,
+  ): Decision {
     const record = this.claims.recordOf(job);
+    if (isById && this.isOpenToFamily(job, record, attempt)) return 'use';
     const match = this.matchInput(job, record, input);
     if (!hasParentWithId(job, record, attempt)) {
+      if (isSameInput(match)) return 'use';
+      if (match === 'different' || !this.isOpenToFamily(job, record, attempt)) return this.conflict(job, attempt);
       // Parents that share a child on purpose must finish across an upgrade.
-      if (match === 'unknown') this.warnOnce(job.queue, job.id, attempt, UNKNOWN_INPUT_WARNING);
-      return match === 'different' ? this.conflict(job, attempt) : 'use';
+      this.warnOnce(job.queue, job.id, attempt, UNKNOWN_INPUT_WARNING);
+      return 'use';
     }
     if (attempt.parent.children.has(job)) {
       if (match === 'different') this.warnOfChangedInput(job.id, attempt);
@@ -59,6 +72,12 @@ export class Duplicates {
 
   warnOfChangedInput(id: string, attempt: ParentAttempt): void {
     this.warnOnce(attempt.parent, id, attempt, CHANGED_INPUT_WARNING);
+  }
+
+  removeReplaced(job: JobEntry, attempt: ParentAttempt): void {
+    if (job.state === 'succeeded' && !isSafeToRepeat(this.table.read(job)))
+      this.warnOnce(attempt.parent, job.id, attempt, REPEATED_WORK_WARNING);
+    this.table.remove(job, job.asChild?.parent?.wasRemoved === true);
   }
 
   /** Makes the job a child of the parent, so that it is kept for that parent and can use its slot. */
@@ -112,6 +131,13 @@ export class Duplicates {
 
   shareWithClient(shared: readonly Duplicate[], peer: CallPeer, account: Account): void {
     for (const { job } of shared) this.table.families.share(job, nameOf(peer), account);
+  }
+
+  /** A worker may read any child, but the result goes to the client that has submitted the parent's root. */
+  private isOpenToFamily(job: JobEntry, record: JobRecord, { parent }: ParentAttempt): boolean {
+    const { protection } = parent.root;
+    if (protection === undefined) return false;
+    return this.guard.isOpenTo(job, record, new CallingPeer(identityOf(protection.submitter), this.deps.access));
   }
 
   /**
@@ -214,6 +240,8 @@ function haveSameHeaders(a: Headers | undefined, b: Headers | undefined): boolea
 const CHANGED_INPUT_WARNING =
   'a parent has submitted its child again with another input, and gets the result of the first input: compute the same input each time, or use another id';
 const CONFLICT_WARNING =
-  'a child was not stored, because its id belongs to a job with another input: use another id, or remove that job';
+  "a child was not stored, because its id belongs to a job with another input: use another id, remove that job, or set matchBy: 'id' if the id alone names the work";
+const REPEATED_WORK_WARNING =
+  "a child that is not idempotent and has succeeded runs again, because its parent was removed and its input has changed: set matchBy: 'id' if the id alone names the work";
 const UNKNOWN_INPUT_WARNING =
   'a parent shares a job that has succeeded under Flotilla 0.5.0 or earlier, so their inputs cannot be compared';

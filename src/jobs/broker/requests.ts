@@ -118,6 +118,7 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
     copy: v.optional(count),
     parent: v.optional(v.object({ method, id, token })),
     withStamps: v.optional(v.boolean()),
+    matchBy: v.optional(v.picklist(['input', 'id'])),
   }),
   wait: v.object({
     isBrief: v.optional(v.boolean()),

@@ -74,10 +74,12 @@ export class Submissions {
     if (bytes > 0) this.quota.checkSubmit(account, bytes, attempt !== undefined);
     if (fresh.length > 0) checkFilters(queue, jobs);
 
-    for (const { job } of replaced) table.remove(job, job.asChild?.parent?.wasRemoved === true);
     // Before the transaction, so that these jobs do not expire during its commit.
     if (attempt === undefined) duplicates.shareWithClient(shared, peer, account);
-    else for (const each of existing) duplicates.link(each, attempt, peer);
+    else {
+      for (const { job } of replaced) duplicates.removeReplaced(job, attempt);
+      for (const each of existing) duplicates.link(each, attempt, peer);
+    }
 
     const isRepeated = fresh.length === 0 && jobs.length > 0;
     if (transaction === undefined) this.store(fresh, attempt);
@@ -132,7 +134,7 @@ export class Submissions {
   /** Separates the jobs that have to be stored from those whose id exists. */
   private sortOut(
     queue: JobQueue,
-    { method, jobs, requestId, withStamps }: SubmitRequest,
+    { method, jobs, requestId, withStamps, matchBy }: SubmitRequest,
     origin: Origin,
     attempt: ParentAttempt | undefined,
     peer: CallPeer,
@@ -142,11 +144,14 @@ export class Submissions {
     const inputs = new Map<string, Uint8Array>();
     // Otherwise a missing request id means that the job ids are generated. A 0.4.0 client sends neither field.
     const isIdentified = requestId !== undefined || withStamps !== undefined;
+    // For a 0.5.0 worker, which asks for no stamps, an id has always named the work.
+    const isById = matchBy === 'id' || withStamps !== true;
     for (const submission of jobs) {
       const { id, input } = submission;
       const first = inputs.get(id);
       if (first !== undefined) {
-        if (attempt !== undefined && Buffer.compare(first, input) !== 0) duplicates.warnOfChangedInput(id, attempt);
+        if (attempt !== undefined && !isById && Buffer.compare(first, input) !== 0)
+          duplicates.warnOfChangedInput(id, attempt);
         sorted.areNew.push(false);
         continue;
       }
@@ -156,7 +161,7 @@ export class Submissions {
         sorted.areNew.push(true);
         continue;
       }
-      const decision = job && attempt && duplicates.decide({ job, input }, attempt, peer, origin.headers);
+      const decision = job && attempt && duplicates.decide({ job, input }, attempt, peer, origin.headers, isById);
       if (job === undefined || decision === 'replace') {
         sorted.areNew.push(true);
         sorted.fresh.push(this.prepare(queue, submission, origin));

@@ -83,6 +83,8 @@ export interface SubmitRequest {
   readonly parent?: ParentRef | undefined;
   /** Asks for the stamps of a parent's children. A 0.5.0 leader ignores it. */
   readonly withStamps?: boolean | undefined;
+  /** See `SubmitOptions`. A 0.6.0 leader ignores it. */
+  readonly matchBy?: 'input' | 'id' | undefined;
 }
 
 /** Says whether each job is new. A job that has a child's id and another input has no stamp. */
@@ -327,7 +329,8 @@ export function unknownJob({ method, id }: JobRef): RpcError {
 
 export function idConflict({ method, id }: JobRef): RpcError {
   const problem = `the job ${JSON.stringify(id)} of ${method} was not submitted by this parent, and its input differs or is unknown`;
-  return RpcError.of('JOB_ID_CONFLICT', `${problem}: give the child another id, or remove that job`);
+  const remedy = "give the child another id, remove that job, or set matchBy: 'id' if the id alone names the work";
+  return RpcError.of('JOB_ID_CONFLICT', `${problem}: ${remedy}`);
 }
 
 /** Truncates text, and keeps it well-formed. */

@@ -69,7 +69,7 @@ async function runFile({ id, release, file: { path } }: ReleasedTest, stage: str
   return applyDifferences({ ...result, file: id }, ACCEPTED_DIFFERENCES);
 }
 
-/** The setting for a program of a release. Older programs take the oldest one, and those since 0.5.0 need none. */
+/** The setting for a program of a release. Older programs take the oldest one, and those since 0.6.0 need none. */
 function compatibilityOf(version: string): string {
   const { compare } = new Intl.Collator('en', { numeric: true });
   const minor = version.replace(/\.\d+$/, '');

@@ -4,6 +4,7 @@ import { jobs } from '../../../src/jobs/index.js';
 export const Book = defineService('book', {
   build: unary<number, number[]>({ idempotent: true, earlierNames: ['press.make'] }),
   page: unary<number, number>({ idempotent: true, earlierNames: ['leaf'] }),
+  reprint: unary<number, number>(),
   cover: unary<void, unknown>(),
   print: serverStream<void, string>(),
 });
@@ -16,6 +17,8 @@ export const book = implement(Book, {
     return await Promise.all(children.map((child) => child.result()));
   },
   page: (number) => number + 1,
+  reprint: async (input, parent): Promise<number> =>
+    (await jobs(parent.client).service(Book).page(input, { id: 'title', parent })).result(),
   cover: (_input, { client }) => client.callWorker('book.leaf', 0),
   async *print() {
     yield 'half';

@@ -34,5 +34,12 @@ describe('jobs', () => {
       for (const _ of [1, 2]) expect(await (await print(undefined)).result()).to.equal('half');
       expect(warnings.filter((message) => message.includes('return value is dropped'))).to.have.length(1);
     });
+
+    it(`in ${where} match their children by id if their worker has the defaults of 0.5.0`, async () => {
+      await using cluster = await Cluster.local({ workers: 0, services: [], logger: silentLogger });
+      await cluster.addWorker({ services: [service], compatibility: '0.5' });
+      const { reprint } = jobs(await cluster.client()).service(Book);
+      for (const page of [1, 2]) expect(await (await reprint(page)).result()).to.equal(2);
+    });
   }
 });

@@ -90,6 +90,22 @@ describe('stored jobs', () => {
     expect(ids()).to.equal('next');
   });
 
+  it('are shared in record format 2, whose inputs are unknown, unless they are protected', async () => {
+    const { operator, work, run, start, advance, runs } = await withKeys(
+      JSON.parse(readProjectFile('test/compat/formats/jobs-2.json')),
+    );
+    await run(operator.admin.setAccess('worker:*', ['call:*', 'payroll']));
+    start();
+    async function readAsChild(method: typeof work.safe, id: string) {
+      await run(method({ ms: 1e9 }, { id }));
+      await advance(2_000);
+      const parent = runs.find((each) => each.id === id)!.context;
+      return await run((await run(jobs(parent.client).service(Work).safe({}, { id: 'secret', parent }))).result());
+    }
+    await rejects(readAsChild(work.safe, 'foreign'), /its input differs or is unknown/);
+    expect(await readAsChild(jobs(operator).service(Work).safe, 'permitted')).to.be.a('string');
+  });
+
   describe('in record format 3', () => {
     const keys = JSON.parse(readProjectFile('test/compat/formats/jobs-3.json'));
 

@@ -20,7 +20,7 @@ describe('the option compatibility', () => {
     expect(parseOptions(parseConfig('compatibility = "0.4"', 'a.toml').options)).to.deep.equal(expected);
     await withCompatibility('0.4', () => {
       expect(parseOptions()).to.deep.equal(expected);
-      expect(parseOptions({ compatibility: '0.5' })).to.deep.equal(current);
+      expect(parseOptions({ compatibility: '0.6' })).to.deep.equal(current);
     });
     await withCompatibility('', () => expect(parseOptions()).to.deep.equal(current));
   });
@@ -33,7 +33,9 @@ describe('the option compatibility', () => {
   });
 
   it('names an invalid value, its source and the allowed values', async () => {
-    expect(() => parseOptions({ compatibility: '0.4.0' })).to.throw('compatibility is "0.4.0"; allowed: 0.3, 0.4, 0.5');
+    expect(() => parseOptions({ compatibility: '0.4.0' })).to.throw(
+      'compatibility is "0.4.0"; allowed: 0.3, 0.4, 0.5, 0.6',
+    );
     expect(() => parseConfig('\ncompatibility = 0.4', 'a.toml')).to.throw(/a.toml:2: .*write "0.4" in quotes/);
     expect(() => parseConfig('[rpc]\ncompatibility = "0.4"', 'a.toml')).to.throw('above the first [table]');
     await withCompatibility('old', () => expect(() => parseOptions()).to.throw('FLOTILLA_COMPATIBILITY is "old"'));
@@ -41,11 +43,11 @@ describe('the option compatibility', () => {
 
   it('gives pools the defaults that they do not set', () => {
     const Work = defineService('work', { run: unary() });
-    const settings = (pool: unknown, release: '0.3' | '0.4' | '0.5') =>
+    const settings = (pool: unknown, release: '0.3' | '0.4' | '0.6') =>
       poolSettings(pool as ThreadedImplementation, releaseDefaults(release));
     const current = { killPrograms: 'attached', whenBroken: 'unready', terminateWithAddons: true } as const;
     const threads = inThreads(Work, 'file:///a.js');
-    expect(settings(threads, '0.5')).to.include(current);
+    expect(settings(threads, '0.6')).to.include(current);
     expect(settings(threads, '0.4')).to.include({
       killPrograms: 'all',
       whenBroken: 'fail',
@@ -73,8 +75,9 @@ describe('the option compatibility', () => {
     const lines = /^\| Option of .*\n.*\n((?:\|.*\n)+)/m.exec(page)![1]!.trimEnd().split('\n');
     const rows = lines.map((line) => line.replaceAll('`', '').split(/ *\| */));
     for (const [release, column] of [
-      ['0.4', 3],
-      ['0.3', 4],
+      ['0.5', 3],
+      ['0.4', 4],
+      ['0.3', 5],
     ] as const) {
       const shown = rows
         .filter((cells) => cells[column] !== '')

@@ -1110,7 +1110,7 @@ type Comparison = {
     readonly operand: boolean;
 });
 
-const COMPATIBILITIES: readonly ['0.3', '0.4', '0.5'];
+const COMPATIBILITIES: readonly ['0.3', '0.4', '0.5', '0.6'];
 
 type Compatibility = (typeof COMPATIBILITIES)[number];
 
@@ -3795,7 +3795,7 @@ type OptionRole = 'director' | 'worker' | 'client';
 type Options = v.InferInput<typeof optionsSchema>;
 
 const optionsSchema: v.StrictObjectSchema<{
-    readonly compatibility: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"0.3" | "0.4" | "0.5", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"0.3" | "0.4" | "0.5", {
+    readonly compatibility: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"0.3" | "0.4" | "0.5" | "0.6", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"0.3" | "0.4" | "0.5" | "0.6", {
         what: string;
         larger?: string;
         smaller?: string;
@@ -6179,7 +6179,7 @@ const RPC_REASONS: {
         readonly passing: 'no';
         readonly code: 'ALREADY_EXISTS';
         readonly meaning: "a child's id belongs to a job with another input";
-        readonly remedy: 'give the child another id, or remove that job';
+        readonly remedy: "give the child another id, remove that job, or set `matchBy: 'id'` if the id alone names the work";
     };
     readonly JOB_CONDITION_FAILED: {
         readonly maybeExecuted: false;
@@ -7202,6 +7202,7 @@ interface SubjectName {
 
 interface SubmitOptions extends JobOptions {
     readonly headers?: Headers_2 | undefined;
+    readonly matchBy?: 'input' | 'id' | undefined;
     readonly parent?: JobParent | undefined;
     readonly signal?: AbortSignal | undefined;
     readonly transaction?: JobTransaction | undefined;

@@ -1,0 +1,109 @@
+import { expect } from 'chai';
+import { directorsOf } from '../../../src/jobs/directors.js';
+import { jobs } from '../../../src/jobs/index.js';
+import { parseJobHeader } from '../../../src/jobs/protocol/job-header.js';
+import { toBytes } from '../../../src/jobs/protocol/messages.js';
+import { rejects } from '../../support/rejects.js';
+import { bookCluster } from './book-cluster.js';
+
+describe('a child whose id alone names the work', () => {
+  const byId = () => bookCluster(1, { compatibility: '0.5' });
+  const printed = (text: string) => ({ parts: [{ id: 'x', text, method: 'print' as const }] });
+
+  /** Has the succeeded job `x`, and the context of a parent that is running. */
+  async function withParent(sim: Awaited<ReturnType<typeof bookCluster>>) {
+    const { work, run, advance, runs } = sim;
+    await run(work.safe({ ms: 1e9 }));
+    await advance(2_000);
+    const result = await run((await run(work.once({ ms: 1 }, { id: 'x' }))).result());
+    const parent = runs[0]!.context;
+    return { ...sim, result, parent, once: jobs(parent.client).method('work.once') };
+  }
+
+  it('is the existing job with matchBy, which the conflict names', async () => {
+    const { run, result, parent, once } = await withParent(await bookCluster());
+    await rejects(run((await run(once({ ms: 2 }, { id: 'x', parent }))).result()), /matchBy: 'id'/);
+    const child = await run(once({ ms: 2 }, { id: 'x', parent, matchBy: 'id' }));
+    expect([child.isDuplicate, await run(child.result()), await run(once.get('x').result())]).to.deep.equal([
+      true,
+      result,
+      result,
+    ]);
+    await rejects(run(once({}, { parent, matchBy: 'name' as never })), /matchBy.*input.*id/);
+  });
+
+  it('is compared by its input if the submit overrides compatibility', async () => {
+    const { run, parent, once } = await withParent(await byId());
+    const child = await run(once({ ms: 2 }, { id: 'x', parent, matchBy: 'input' }));
+    await rejects(run(child.result()), /its input differs/);
+  });
+
+  it('is the existing job for a 0.5.0 worker', async () => {
+    const { run, parent } = await withParent(await bookCluster());
+    const { id, token } = parseJobHeader(parent.headers['flotilla-job'])!;
+    const request = {
+      method: 'work.once',
+      jobs: [{ id: 'x', input: toBytes({ ms: 2 }, 'input') }],
+      parent: { method: 'work.safe', id, token: token! },
+    };
+    expect(await run(directorsOf(parent.client).submit(request))).to.deep.equal([false]);
+  });
+
+  it('runs once for a corrected parent and for another parent, without a warning', async () => {
+    const { books, build, run, started, warnings } = await byId();
+    expect(await build('a', printed('first'))).to.equal('first');
+    await run(books.build.get('a').remove());
+    expect([await build('a', printed('second')), await build('b', printed('third'))]).to.deep.equal(['first', 'first']);
+    expect(started).to.deep.equal(['a', 'x', 'a', 'b']);
+    expect(warnings.filter((line) => line.includes('child'))).to.deep.equal([]);
+  });
+
+  it('otherwise runs again, with a warning if it is not idempotent', async () => {
+    const { books, build, run, warnings } = await bookCluster();
+    const book = (text: string) => ({ parts: [{ text }, ...printed(text).parts] });
+    await build('a', book('1'));
+    await run(books.build.get('a').remove());
+    expect(await build('a', book('2'))).to.equal('22');
+    const logged = warnings.filter((line) => line.includes('runs again'));
+    expect(logged).to.have.length(1);
+    expect(logged[0]).to.include("matchBy: 'id'").and.include('"child":"x"');
+  });
+
+  describe('and that another client has submitted', () => {
+    const SECRET = { permission: 'publish', ...printed('salaries') };
+
+    it('is shared only with clients that may read its root', async () => {
+      const { build, tenant } = await byId();
+      await build('a', SECRET, await tenant('acme', ['call:*', 'publish']));
+      expect(await build('b', printed('guess'))).to.equal('JOB_ID_CONFLICT');
+      expect(await build('c', printed('guess'), await tenant('auditor', ['call:*', 'publish']))).to.equal('salaries');
+    });
+
+    it('is not shared with a client that may not call its method', async () => {
+      const { books, build, run, tenant } = await byId();
+      await run(books.print({ text: 'salaries' }, { id: 'x' }));
+      expect(await build('a', printed('guess'), await tenant('shop', ['call:books.build']))).to.equal(
+        'JOB_ID_CONFLICT',
+      );
+    });
+
+    it('is not shared before it has checked the usual permissions, although the worker has them', async () => {
+      const { build, run, tenant, operator } = await byId();
+      await run(operator.admin.setAccess('worker:*', ['call:*', 'publish']));
+      const acme = await tenant('acme', ['call:*', 'publish']);
+      const secret = { text: 'salaries', permission: 'publish' };
+      await run((await run(acme.print(secret))).result());
+      await run(acme.print(secret, { id: 'x', delayMs: 10_000 }));
+      expect(await build('a', printed('guess'))).to.equal('JOB_ID_CONFLICT');
+    });
+
+    it("is shared among one client's families, also if only workers have its permissions", async () => {
+      const { build, run, tenant, operator } = await byId();
+      await run(operator.admin.setAccess('worker:*', ['call:*', 'mail']));
+      const shop = await tenant('shop', ['call:*']);
+      await build('a', { parts: [{ ...printed('first').parts[0], permission: 'mail' }] });
+      expect(await build('b', printed('second'), shop)).to.equal('JOB_ID_CONFLICT');
+      expect(await build('c', printed('second'))).to.equal('first');
+    });
+  });
+});
