@@ -41,7 +41,7 @@ Without a step, it runs these:
   book         builds the book with mdBook and checks its links
   test         npm test, on @matrixai/quic
   simulations  the simulations and unit tests of the slow tier
-  slow         the socket tests of the slow tier, with etcd, h2spec and Chromium
+  slow         the socket tests of the slow tier, with etcd, h2spec, Chromium and strace
   demo         npm run demo
   engine       rustfmt, clippy, npm run build:engine and npm run test:engine; omitted without Rust
   transports   a chaos run with a kill, a pause and an outage, on @matrixai/quic and over TCP
@@ -107,7 +107,7 @@ step_test() {
 step_simulations() { run_tests "${RUNNER[@]}" --tier slow --only deterministic; }
 
 step_slow() {
-  tools system promtool h2spec etcd chromium
+  tools system promtool h2spec etcd chromium strace
   run_tests "${RUNNER[@]}" "${DEFAULT_ENGINE[@]}" --tier slow --only sockets
 }
 
