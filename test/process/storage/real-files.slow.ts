@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { mkdtemp, open, readdir, rm, stat, truncate } from 'node:fs/promises';
+import { mkdtemp, open, readdir, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -135,6 +135,21 @@ describe('storage/disk: real files', () => {
     expect(error).to.include({ code: 'EBADF' });
     expect(await other.sizeBytes()).to.equal(0);
     await other.close();
+  });
+
+  it('are created, opened, renamed, linked and removed as on a simulated disk', async () => {
+    const files = await NodeFileSystem.at(directory);
+    const codeOf = (failing: Promise<unknown>) => failing.catch((error: NodeJS.ErrnoException) => error.code);
+    for (const name of ['a', 'b', 'c']) await writeFile(join(directory, name), name);
+    await (await files.open('a')).close();
+    await (await files.create('c')).close();
+    expect(await codeOf(files.open('missing'))).to.equal('ENOENT');
+    expect(await codeOf(files.link('c', 'a'))).to.equal('EEXIST');
+    await files.rename('a', 'b');
+    await files.link('b', 'alias');
+    await files.remove('missing');
+    expect(await files.list()).to.deep.equal(['alias', 'b', 'c']);
+    expect([String(await files.read('alias')), String(await files.read('c'))]).to.deep.equal(['a', '']);
   });
 
   it('hold snapshots', async () => {
