@@ -44,6 +44,11 @@ export const ALLOWED_SKIPS: readonly AllowedSkip[] = [
     reason: 'It needs the file systems of Linux.',
   },
   ...[
+    { file: 'test/process/storage/flushes/commands.slow.ts' },
+    { file: 'test/process/storage/flushes/directors.slow.ts' },
+    { file: 'test/process/storage/flushes/node-file-system.slow.ts' },
+  ].map(({ file }) => ({ file, when: !isLinux, reason: 'Only Linux has strace.' })),
+  ...[
     { file: 'test/integration/transport/quic/paths.slow.ts' },
     { file: 'test/integration/cluster/gossip.slow.ts', title: 'wildcard address' },
   ].map((test) => ({ ...test, when: !isLinux, reason: 'Only Linux routes all of 127.0.0.0/8 to loopback.' })),
