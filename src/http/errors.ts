@@ -7,11 +7,10 @@ import {
   type RpcCode,
   RpcError,
   type RpcReason,
-  rejectedInputOf,
   rowOf,
   withoutInternalDetails,
 } from '../base/index.js';
-import { isDigestOfPart, isShed } from '../rpc/index.js';
+import { isRejectionOf, isShed } from '../rpc/index.js';
 import type { ErrorJson } from './browser/gateway-error.js';
 import { toJsonForm } from './browser/json-form.js';
 
@@ -61,12 +60,6 @@ export function publicError(thrown: unknown, method: string | undefined, input?:
   }
   if (reason !== 'CLOSED') return thrown.copy({ details: undefined }, rowOf(reason).meaning);
   return new RpcError('UNAVAILABLE', 'the gateway is shutting down', { reason, retryable: true, maybeExecuted });
-}
-
-/** Whether the schema of a nested call has rejected what the HTTP client has sent. Its error can then quote nothing else. */
-function isRejectionOf(input: unknown, error: RpcError): boolean {
-  const digest = rejectedInputOf(error);
-  return digest !== undefined && input !== undefined && isDigestOfPart(digest, input);
 }
 
 /** The beginning of an error that gives a count and its limit. The path after it may contain the keys of a reply. */

@@ -79,7 +79,7 @@ export { declaredError } from './server/declared-error.js';
 export { LogScope } from './server/failure-log.js';
 export { asRejection, isHandlerFailure, withPublicDetail } from './server/handler-error.js';
 export { HandlerOutput } from './server/handler-output.js';
-export { isDigestOfPart, sortKeys } from './server/input-digest.js';
+export { isRejectionOf, sortKeys } from './server/input-digest.js';
 export { type JobCall, jobCallOf } from './server/job-call.js';
 export type { LocalCall, LocalReceiver } from './server/local-call.js';
 export { LocalCalls, type LocalRequest } from './server/local-calls.js';

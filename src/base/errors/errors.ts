@@ -110,7 +110,7 @@ export class RpcError extends Error {
       ...changes,
     });
     if (isOperationError(this) && changes.maybeExecuted !== false) asOperationError(copy);
-    if (message === this.message && copy.details === details) setRejectedInput(copy, rejectedInputOf(this));
+    setRejectedInput(copy, rejectedInputOf(this));
     return setOrigin(copy, originOfCopy(this, copy));
   }
 

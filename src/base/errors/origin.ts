@@ -26,12 +26,12 @@ export function isInternalOrigin(origin: ErrorOrigin | undefined): boolean {
   return origin === 'cluster' || origin === 'exception';
 }
 
-/** If the message and details are those of an input schema: the digest of the input that it has rejected. */
+/** If an input schema has caused the error: a digest of the rejected input, and of the original message and details. */
 export function rejectedInputOf(error: Error): string | undefined {
   return Reflect.get(error, REJECTED_INPUT);
 }
 
-/** Records that digest in a newly created error. Copies with the same message and details keep it. */
+/** Records that digest in a newly created error. Its copies keep it. */
 export function setRejectedInput<Created extends Error>(error: Created, digest: unknown): Created {
   return typeof digest === 'string' ? Object.defineProperty(error, REJECTED_INPUT, { value: digest }) : error;
 }

@@ -3,11 +3,11 @@ import type { Parent } from './child-index.js';
 import { mayInvestigate, missingPermission } from './job-access.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobTable } from './job-table.js';
-import { type JobRecord, nameOf, type Protection, submitterOf } from './record.js';
+import { type JobRecord, nameOf, type Protection } from './record.js';
 
 /**
  * Decides who may read and change a job, beyond the permission to call its method. A child has its own protection and that of
- * its root. Each `missing` method returns a permission that the peer lacks, or `undefined`.
+ * its root. Each method returns a permission that the peer lacks, or `undefined`.
  */
 export class JobGuard {
   private readonly table: JobTable;
@@ -30,17 +30,6 @@ export class JobGuard {
       if (missing === undefined) break;
     }
     return missing;
-  }
-
-  /**
-   * Whether a client's family may take the job's result without knowing its input. The job or its root may not have checked its
-   * permissions yet, and only the check for a change predicts those.
-   */
-  isOpenTo(job: JobEntry, record: JobRecord, client: CallPeer): boolean {
-    const root = job.asChild?.protector?.root.protection ?? { ...record, method: job.method };
-    if (submitterOf(root) === nameOf(client)) return true;
-    if (!client.may(`call:${root.method}`)) return false;
-    return (this.missingToRead(job, record, client) ?? this.missingToChange(job, record, client)) === undefined;
   }
 
   /** Changing a shared child affects all parents that still need it. */

@@ -1,25 +1,32 @@
 /** Identifies a rejected input without revealing it, so that a gateway can tell whether its HTTP client has sent that input. */
 import { hash } from 'node:crypto';
-import { isRecord, objectOf } from '../../base/index.js';
+import { isRecord, objectOf, type RpcError, rejectedInputOf } from '../../base/index.js';
 import { encodeMessage, joinedMessage } from '../wire/message.js';
 
-/** The order of keys does not count. `undefined` for a large input, whose digest would block the event loop. */
-export function inputDigest(input: unknown): string | undefined {
+/**
+ * Covers the error's text too, because a handler may add to it in place. The order of keys does not count. `undefined` for a large
+ * input, whose keys would take long to sort, and for a missing one, which anybody can guess.
+ */
+export function rejectionDigest(input: unknown, { message, details }: RpcError): string | undefined {
   try {
-    if (joinedMessage(encodeMessage(input, 'input')).length > INPUT_BYTES_MAX) return undefined;
-    return hash('sha256', joinedMessage(encodeMessage(sortKeys(input), 'input')), 'base64');
+    if (input === undefined || input === null || bytesOf(input).length > INPUT_BYTES_MAX) return undefined;
+    return hash('sha256', bytesOf(sortKeys([input, message, details])), 'base64');
   } catch {
     // No message can hold it.
     return undefined;
   }
 }
 
-/** Whether the digest is that of the input, or of one of its fields. */
-export function isDigestOfPart(digest: string, input: unknown): boolean {
-  const whole = inputDigest(input);
-  if (whole === digest) return true;
-  if (whole === undefined) return false;
-  return isRecord(input) && Object.values(input).some((field) => inputDigest(field) === digest);
+/** Whether the error is a schema's rejection of this input, or of one of its fields. */
+export function isRejectionOf(input: unknown, error: RpcError): boolean {
+  const digest = rejectedInputOf(error);
+  if (digest === undefined) return false;
+  const fields = isRecord(input) ? Object.values(input) : [];
+  return [input, ...(fields.length > FIELDS_MAX ? [] : fields)].some((part) => rejectionDigest(part, error) === digest);
+}
+
+function bytesOf(value: unknown): Uint8Array {
+  return joinedMessage(encodeMessage(value, 'input'));
 }
 
 /** Returns a copy in which the keys of all plain objects are sorted. */
@@ -31,3 +38,5 @@ export function sortKeys(value: unknown): unknown {
 }
 
 const INPUT_BYTES_MAX = 64 * 1024;
+/** Each field could be a guess at an internal value. */
+const FIELDS_MAX = 16;

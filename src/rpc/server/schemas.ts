@@ -12,7 +12,7 @@ import { describeIssue, plainIssue } from '../schema-issues.js';
 import type { AnyMethod } from '../service.js';
 import type { FailedCall, FailureLog } from './failure-log.js';
 import { asRejection, handlerError } from './handler-error.js';
-import { inputDigest } from './input-digest.js';
+import { rejectionDigest } from './input-digest.js';
 
 /**
  * Returns the input for the handler, or a promise of it.
@@ -84,7 +84,8 @@ function unwrapInput(result: SchemaResult, message: unknown, number?: number): u
   if (result.issues === undefined) return result.value;
   // The schema of an actor's method checks only a part of the message.
   const rejected = 'checkedPart' in result ? result.checkedPart : message;
-  throw setRejectedInput(mismatch(result.issues, 'input', number), inputDigest(rejected));
+  const error = mismatch(result.issues, 'input', number);
+  throw setRejectedInput(error, rejectionDigest(rejected, error));
 }
 
 function unwrapOutput(result: SchemaResult): unknown {

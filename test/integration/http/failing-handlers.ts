@@ -186,6 +186,19 @@ export const EXTENDED: Record<string, FormUse> = {
       .service(Inner)
       .unary(form as never)
       .catch((error: RpcError) => raise(error.copy({}, `${error.message} ${SECRET}`))),
+  'the message, in place': (form, client) =>
+    client
+      .service(Inner)
+      .unary(form as never)
+      .catch((error: RpcError) => raise(Object.assign(error, { message: `${error.message} ${SECRET}` }))),
+  'the details, in place': (form, client) =>
+    client
+      .service(Inner)
+      .unary(form as never)
+      .catch((error: RpcError) => {
+        Object.assign(error.details as object, { SECRET });
+        throw error;
+      }),
   'the details': (form, client) =>
     client
       .service(Inner)

@@ -111,8 +111,8 @@ describe('the errors of handlers at the gateway', () => {
   }
 
   /** The errors of the main thread, both kinds of pool, and a stream with one more nested call. */
-  async function errorsOfForm(use: string, email = 'ann'): Promise<ErrorJson[]> {
-    const form = { use, email };
+  async function errorsOfForm(use: string, fields: object = {}): Promise<ErrorJson[]> {
+    const form = { use, email: 'ann', ...fields };
     const bodies = await Promise.all(
       ['failing', 'threaded', 'forked'].map((name) => send(`/${name}/submit`, post(form))),
     );
@@ -146,7 +146,13 @@ describe('the errors of handlers at the gateway', () => {
   }
 
   it('compares no form above 64 KiB', async () => {
-    expectHidden(await errorsOfForm('a call', 'a'.repeat(65_536)));
+    expectHidden(await errorsOfForm('a call', { email: 'a'.repeat(65_536) }));
+  });
+
+  it('lets an HTTP client guess neither a missing value nor many values', async () => {
+    const use = 'a call, which gets one field';
+    expectHidden(await errorsOfForm(use, { email: null }));
+    expectHidden(await errorsOfForm(use, { ...[...'abcdefghijklmno'] }));
   });
 
   it('shows the new message of a copy, but not the details that it has inherited', async () => {
