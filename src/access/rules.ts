@@ -60,6 +60,14 @@ export class AccessRules {
     const isRange = parseRangePermission(permission) !== undefined;
     return (!isRange && rights.some((granted) => covers(granted, permission))) || coverKeys(rights, permission);
   }
+
+  /** Whether `holder` certainly has every permission that `other` has. */
+  includes(holder: Holder, other: Holder): boolean {
+    const rightsOf = (each: Holder): readonly string[] =>
+      each.role === 'director' ? ['*'] : (this.ruleFor(each)?.rights ?? []);
+    const rights = rightsOf(holder);
+    return rightsOf(other).every((wanted) => rights.some((granted) => covers(granted, wanted)));
+  }
 }
 
 /** Whether a rule is for etcd clients without a certificate of the cluster. */

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
-import { CallingPeer, type CallPeer, type Headers } from '../../rpc/index.js';
-import { identityOf } from '../protocol/messages.js';
+import type { CallPeer, Headers } from '../../rpc/index.js';
+import { withPermissions } from '../protocol/permissions.js';
 import { hasEnded } from '../protocol/status.js';
-import { isNeeded } from './child-index.js';
+import { isNeeded, type Parent } from './child-index.js';
 import type { Claims } from './claims.js';
 import type { BrokerDependencies } from './dependencies.js';
 import type { ParentAttempt } from './families.js';
@@ -11,13 +11,25 @@ import { restartedBy } from './job-access.js';
 import type { JobGuard } from './job-guard.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobTable } from './job-table.js';
-import { type Account, depthOf, isSafeToRepeat, type JobRecord, linkOf, nameOf, type StoredParent } from './record.js';
+import {
+  type Account,
+  depthOf,
+  isSafeToRepeat,
+  type JobRecord,
+  linkOf,
+  nameOf,
+  type Protection,
+  type StoredParent,
+} from './record.js';
+import { mayReadRoot, mayShareById, protectionOfRoot } from './sharing.js';
 
 /** A submitted job whose id exists. */
 export interface Duplicate {
   readonly job: JobEntry;
   /** That of the submit. */
   readonly input: Uint8Array;
+  /** Whether the id alone names the work. */
+  readonly isById: boolean;
 }
 
 /** What a parent does with a job that has its child's id. After a `conflict`, it cannot read the result. */
@@ -44,21 +56,21 @@ export class Duplicates {
 
   /** Changes nothing. @param headers those of the submit */
   decide(
-    { job, input }: Duplicate,
+    { job, input, isById }: Duplicate,
     attempt: ParentAttempt,
     peer: CallPeer,
     headers: Headers | undefined,
-    isById: boolean,
   ): Decision {
     const record = this.claims.recordOf(job);
-    if (isById && this.isOpenToFamily(job, record, attempt)) return 'use';
     const match = this.matchInput(job, record, input);
+    if (isById) {
+      const isKnown = isSameInput(match) || attempt.parent.children.has(job);
+      const mayUse = isKnown || mayShareById(attempt.parent, job, record, this.deps.access);
+      return mayUse ? 'use' : this.conflict(job, attempt, PROTECTED_WARNING);
+    }
     if (!hasParentWithId(job, record, attempt)) {
-      if (isSameInput(match)) return 'use';
-      if (match === 'different' || !this.isOpenToFamily(job, record, attempt)) return this.conflict(job, attempt);
-      // Parents that share a child on purpose must finish across an upgrade.
-      this.warnOnce(job.queue, job.id, attempt, UNKNOWN_INPUT_WARNING);
-      return 'use';
+      if (match === 'unknown') return this.decideForUnknownInput(job, record, attempt);
+      return match === 'different' ? this.conflict(job, attempt) : 'use';
     }
     if (attempt.parent.children.has(job)) {
       if (match === 'different') this.warnOfChangedInput(job.id, attempt);
@@ -81,17 +93,20 @@ export class Duplicates {
   }
 
   /** Makes the job a child of the parent, so that it is kept for that parent and can use its slot. */
-  link({ job, input }: Duplicate, attempt: ParentAttempt, peer: CallPeer): void {
+  link(duplicate: Duplicate, attempt: ParentAttempt, peer: CallPeer): void {
     const { table } = this;
+    const { job, input, isById } = duplicate;
     const { parent, link, account } = attempt;
     // Jobs in a cycle would keep each other forever.
     if (attempt.descendsFrom(job)) return;
     const record = this.claims.recordOf(job);
+    if (isById && !parent.children.has(job) && !isSameInput(this.matchInput(job, record, input)))
+      this.inheritProtection(parent, protectionOfRoot(job, record));
     if (job.state === 'succeeded' && isLeftover(job, record, attempt) && mayChange(job, record, peer)) {
       table.transfer(job, record, link);
       table.families.setParent(job, parent, link);
     }
-    if (!parent.children.has(job) && mayChange(job, record, peer)) this.refreshIfStale({ job, input }, record, peer);
+    if (!parent.children.has(job) && mayChange(job, record, peer)) this.refreshIfStale(duplicate, record, peer);
     if (this.needsDepth(job, record, link) && mayChange(job, record, peer)) this.deepen(job, record, attempt);
     table.families.share(job, parent, account);
     if (job.asChild !== undefined) job.asChild.isResultRead = false;
@@ -133,20 +148,29 @@ export class Duplicates {
     for (const { job } of shared) this.table.families.share(job, nameOf(peer), account);
   }
 
-  /** A worker may read any child, but the result goes to the client that has submitted the parent's root. */
-  private isOpenToFamily(job: JobEntry, record: JobRecord, { parent }: ParentAttempt): boolean {
-    const { protection } = parent.root;
-    if (protection === undefined) return false;
-    return this.guard.isOpenTo(job, record, new CallingPeer(identityOf(protection.submitter), this.deps.access));
+  /** Parents that share a child on purpose must finish across an upgrade. */
+  private decideForUnknownInput(job: JobEntry, record: JobRecord, attempt: ParentAttempt): Decision {
+    if (!mayReadRoot(attempt.parent, protectionOfRoot(job, record), this.deps.access))
+      return this.conflict(job, attempt, PROTECTED_WARNING);
+    this.warnOnce(job.queue, job.id, attempt, UNKNOWN_INPUT_WARNING);
+    return 'use';
+  }
+
+  /** Each root of a shared child opens it to its readers. So a root that has not known the child's input takes on its protection. */
+  private inheritProtection({ root: { job: root } }: Parent, { permissions }: Protection): void {
+    if (root === undefined || permissions === undefined) return;
+    const record = this.claims.recordOf(root);
+    if (permissions.every((permission) => record.permissions?.includes(permission))) return;
+    this.table.update(root, record, { permissions: withPermissions(record.permissions, permissions) });
   }
 
   /**
    * A job that is only kept for other parents runs again for a new one. Suppose that all parents share a child that fetches
    * exchange rates and is kept for a minute. One failed parent must not freeze those rates for a week.
    */
-  private refreshIfStale({ job, input }: Duplicate, record: JobRecord, peer: CallPeer): void {
+  private refreshIfStale({ job, input, isById }: Duplicate, record: JobRecord, peer: CallPeer): void {
     if (!job.isKeptForParents || record.state === 'interrupted' || !isSafeToRepeat(record)) return;
-    if (!isSameInput(this.matchInput(job, record, input))) return;
+    if (!isById && !isSameInput(this.matchInput(job, record, input))) return;
     this.table.updateWithInput(job, record, restartedBy(peer, record, this.wallMs(), true), input);
   }
 
@@ -178,8 +202,8 @@ export class Duplicates {
   }
 
   /** A parent that does not read the result would not notice. */
-  private conflict(job: JobEntry, attempt: ParentAttempt): Decision {
-    this.warnOnce(job.queue, job.id, attempt, CONFLICT_WARNING);
+  private conflict(job: JobEntry, attempt: ParentAttempt, warning = CONFLICT_WARNING): Decision {
+    this.warnOnce(job.queue, job.id, attempt, warning);
     return 'conflict';
   }
 
@@ -241,6 +265,8 @@ const CHANGED_INPUT_WARNING =
   'a parent has submitted its child again with another input, and gets the result of the first input: compute the same input each time, or use another id';
 const CONFLICT_WARNING =
   "a child was not stored, because its id belongs to a job with another input: use another id, remove that job, or set matchBy: 'id' if the id alone names the work";
+const PROTECTED_WARNING =
+  "a child was not stored, because its id belongs to a job that may be protected from the client of the parent's root: use another id, or give that client the permissions of the job's submitter";
 const REPEATED_WORK_WARNING =
   "a child that is not idempotent and has succeeded runs again, because its parent was removed and its input has changed: set matchBy: 'id' if the id alone names the work";
 const UNKNOWN_INPUT_WARNING =

@@ -161,12 +161,13 @@ export class Submissions {
         sorted.areNew.push(true);
         continue;
       }
-      const decision = job && attempt && duplicates.decide({ job, input }, attempt, peer, origin.headers, isById);
+      const duplicate = job && { job, input, isById };
+      const decision = duplicate && attempt && duplicates.decide(duplicate, attempt, peer, origin.headers);
       if (job === undefined || decision === 'replace') {
         sorted.areNew.push(true);
         sorted.fresh.push(this.prepare(queue, submission, origin));
       } else sorted.areNew.push(this.isFromSameRequest(job, origin));
-      if (job !== undefined) sorted.duplicates[decision ?? 'use'].push({ job, input });
+      if (duplicate !== undefined) sorted.duplicates[decision ?? 'use'].push(duplicate);
     }
     return sorted;
   }

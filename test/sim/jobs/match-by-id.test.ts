@@ -4,7 +4,7 @@ import { jobs } from '../../../src/jobs/index.js';
 import { parseJobHeader } from '../../../src/jobs/protocol/job-header.js';
 import { toBytes } from '../../../src/jobs/protocol/messages.js';
 import { rejects } from '../../support/rejects.js';
-import { bookCluster } from './book-cluster.js';
+import { Books, bookCluster } from './book-cluster.js';
 
 describe('a child whose id alone names the work', () => {
   const byId = () => bookCluster(1, { compatibility: '0.5' });
@@ -58,6 +58,15 @@ describe('a child whose id alone names the work', () => {
     expect(warnings.filter((line) => line.includes('child'))).to.deep.equal([]);
   });
 
+  it('runs again with the new input if it has expired, and is only kept for a failed parent', async () => {
+    const { books, build, run, advance, failing } = await byId();
+    await run(books.render.configure({ keepMs: 30_000 }));
+    failing.add('a');
+    await build('a', { parts: [{ id: 'rates', text: 'monday' }] });
+    await advance(40_000);
+    expect(await build('b', { parts: [{ id: 'rates', text: 'tuesday' }] })).to.equal('tuesday');
+  });
+
   it('otherwise runs again, with a warning if it is not idempotent', async () => {
     const { books, build, run, warnings } = await bookCluster();
     const book = (text: string) => ({ parts: [{ text }, ...printed(text).parts] });
@@ -87,23 +96,55 @@ describe('a child whose id alone names the work', () => {
       );
     });
 
-    it('is not shared before it has checked the usual permissions, although the worker has them', async () => {
+    it('is shared before its end only with a client that has all permissions of its submitter', async () => {
       const { build, run, tenant, operator } = await byId();
       await run(operator.admin.setAccess('worker:*', ['call:*', 'publish']));
-      const acme = await tenant('acme', ['call:*', 'publish']);
-      const secret = { text: 'salaries', permission: 'publish' };
-      await run((await run(acme.print(secret))).result());
-      await run(acme.print(secret, { id: 'x', delayMs: 10_000 }));
+      const acme = await tenant('acme', ['call:books.*', 'publish']);
+      const twin = await tenant('twin', ['call:*', 'publish']);
+      await run(acme.print({ text: 'salaries', permission: 'publish' }, { id: 'x', delayMs: 10_000 }));
       expect(await build('a', printed('guess'))).to.equal('JOB_ID_CONFLICT');
+      expect(await build('b', printed('guess'), twin)).to.equal('salaries');
     });
 
-    it("is shared among one client's families, also if only workers have its permissions", async () => {
-      const { build, run, tenant, operator } = await byId();
-      await run(operator.admin.setAccess('worker:*', ['call:*', 'mail']));
-      const shop = await tenant('shop', ['call:*']);
-      await build('a', { parts: [{ ...printed('first').parts[0], permission: 'mail' }] });
-      expect(await build('b', printed('second'), shop)).to.equal('JOB_ID_CONFLICT');
-      expect(await build('c', printed('second'))).to.equal('first');
+    it('is shared after the end of its root with a client that has fewer permissions, if none was checked', async () => {
+      const { admin, build, run, advance } = await byId();
+      const root = await run(admin.build({ ...printed('public'), ms: 10_000 }));
+      await advance(2_000);
+      expect(await build('a', printed('guess'))).to.equal('JOB_ID_CONFLICT');
+      await run(root.result());
+      expect(await build('b', printed('guess'))).to.equal('public');
+    });
+
+    it('is not shared with a root that a worker has submitted, or whose client has lost the permission', async () => {
+      const { build, run, tenant, work, runs } = await byId();
+      await build('a', SECRET, await tenant('acme', ['call:*', 'publish']));
+      expect(await build('b', printed('guess'), await tenant('acme', ['call:*']))).to.equal('JOB_ID_CONFLICT');
+      await run(work.safe({ ms: 1e9 }));
+      await build('c', { ms: 2_000 });
+      const asWorker = jobs(runs[0]!.context.client).service(Books);
+      expect(await build('d', printed('guess'), asWorker)).to.equal('JOB_ID_CONFLICT');
+    });
+
+    it('passes its protection on to the root that shares it', async () => {
+      const { books, build, run, tenant, changeLeader } = await bookCluster(3, { compatibility: '0.5' });
+      await build('a', SECRET, await tenant('acme', ['call:*', 'publish']));
+      await build('b', printed('guess'), await tenant('auditor', ['call:*', 'publish']));
+      await changeLeader();
+      for (const job of [books.print.get('x'), books.build.get('b')]) await rejects(run(job.result()), /publish/);
+    });
+
+    it('is never repeated for a corrected parent, even if that may not have its result', async () => {
+      const { build, run, tenant, operator, started, warnings } = await byId();
+      await run(operator.admin.setAccess('worker:*', ['call:*', 'pay']));
+      const order = (text: string) => ({ parts: [{ ...printed(text).parts[0], permission: 'pay' }] });
+      const [shop, support] = [await tenant('shop', ['call:*']), await tenant('support', ['call:books.build'])];
+      await build('a', order('first'), shop);
+      await run(shop.build.get('a').remove());
+      expect(await build('a', order('second'), support)).to.equal('JOB_ID_CONFLICT');
+      expect(warnings.join()).to.include('may be protected');
+      await run(shop.build.get('a').remove());
+      expect(await build('a', order('second'), shop)).to.equal('first');
+      expect(started.filter((id) => id === 'x')).to.have.length(1);
     });
   });
 });
