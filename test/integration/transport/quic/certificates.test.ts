@@ -6,6 +6,7 @@ import type { Clock, FlotillaError } from '../../../../src/base/index.js';
 import { systemClock } from '../../../../src/system/index.js';
 import { createMemorySessionStore, type TlsFiles, type TlsPem } from '../../../../src/transport/index.js';
 import type { QuicEndpoint } from '../../../../src/transport/quic/index.js';
+import { authority, issue } from '../../../support/pki.js';
 import { describeTransports } from '../tcp/support.js';
 import { RawClient } from './raw-peer.js';
 import {
@@ -89,6 +90,28 @@ describeTransports('certificates', (endpoint, isTcp) => {
     expect(accepted).to.deep.equal([]);
     await until('the failure to be counted', () => server.counters.handshakesFailed > 0);
     expect(server.counters).to.include({ connectionsAccepted: 0, handshakesFailed: 1 });
+  });
+
+  it('whose chain is too long for a CA, which only the TLS library checks, are rejected by both sides', async () => {
+    const root = await authority('Root');
+    const limited = await authority('Upper', root, { pathLength: 0 });
+    const lower = await authority('Lower', limited);
+    // With this certificate of the same CA in its own CA file, the node with the long chain can start.
+    const unlimited = await authority('Upper', root, { key: limited.key });
+    const open = async (role: 'worker' | 'client', isStrict: boolean) => {
+      const { cert, key } = await issue({ role, id: role, by: isStrict ? root : lower });
+      const tls = isStrict
+        ? { ca: root.pem, cert, key }
+        : { ca: root.pem + unlimited.pem, cert: cert + lower.pem + limited.pem, key };
+      return await endpoint(role, role, { tls });
+    };
+    for (const strict of ['client', 'worker']) {
+      const server = await open('worker', strict === 'worker');
+      const accepted = listenEcho(server);
+      const dialled = connect(await open('client', strict === 'client'), server);
+      await until('the outcome', () => dialled.closed !== undefined || accepted.some(({ opens }) => opens.length > 0));
+      expect(dialled.closed?.reason, `a strict ${strict}`).to.equal('UNAUTHENTICATED');
+    }
   });
 
   it('that have expired are rejected by the client and by the server', async () => {

@@ -241,6 +241,9 @@ describe('addresses', () => {
     expect(small.socket.buffers.receiveBytes).to.be.above(0);
     expect(large.socket.buffers.receiveBytes).to.be.at.least(small.socket.buffers.receiveBytes);
     expect(large.socket.buffers.sendBytes).to.be.at.least(small.socket.buffers.sendBytes);
+    // Every kernel grants a size below its default. Linux doubles it.
+    const { buffers } = (await endpoint('worker', 'w3', { transport: { socketBufferBytes: 70_000 } })).socket;
+    for (const bytes of [buffers.receiveBytes, buffers.sendBytes]) expect(bytes).to.be.oneOf([70_000, 140_000]);
   });
 
   it('are released when the endpoint closes', async () => {

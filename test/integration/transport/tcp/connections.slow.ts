@@ -1,9 +1,11 @@
-import type { Socket } from 'node:net';
+import { Socket } from 'node:net';
+import { mock } from 'node:test';
 import { expect } from 'chai';
 import { CLOSE_CODES, silentLogger } from '../../../../src/base/index.js';
 import { systemClock } from '../../../../src/system/index.js';
 import { SILENT_CONNECTION_HANDLER } from '../../../../src/transport/connection.js';
 import { BufferBudget, createMemorySessionStore, type SessionStore } from '../../../../src/transport/index.js';
+import type { TcpLink } from '../../../../src/transport/tcp/link.js';
 import { authority, issue } from '../../../support/pki.js';
 import { rejects } from '../../../support/rejects.js';
 import { connect, echo, listen, listenEcho, openStream, pemFor, until, WatchedStream, write } from '../quic/support.js';
@@ -30,6 +32,47 @@ describe('a connection over TCP', () => {
     for (const stream of streams) write(stream, Buffer.alloc(MiB));
     await until('the echo of control', () => streams[2]?.size === MiB + 1);
     expect(streams.map(({ size }) => size)).to.deep.equal([1, 1, MiB + 1]);
+  });
+
+  it('lets data overtake bulk, whose TCP connection is blocked', async () => {
+    const server = await tcpEndpoint('worker', 'w1');
+    listenEcho(server);
+    const sockets: Socket[] = [];
+    const address = await tcpServer((socket) => void sockets.push(forward(socket, server.address)));
+    const connection = await connect(await tcpEndpoint('client', 'c1'), server, { address }).open();
+    const bulk = openStream(connection, 'bulk');
+    write(bulk, 'a');
+    await until('the echo of bulk', () => bulk.size === 1);
+    sockets.at(-1)?.pause();
+    write(bulk, Buffer.alloc(MiB));
+    expect(await echo(connection, 'data')).to.equal('data');
+    expect(bulk.size).to.equal(1);
+  });
+
+  it('grants the configured windows, and not the 64 KiB with which HTTP/2 starts', async () => {
+    const transport = { connectionWindowBytes: 3 * MiB, streamWindowBytes: MiB };
+    const server = await tcpEndpoint('worker', 'w1', { transport });
+    listenEcho(server);
+    const connection = await connect(await tcpEndpoint('client', 'c1'), server).open();
+    const { session } = (Reflect.get(connection, 'links') as TcpLink[])[0]!;
+    // The server's settings and window precede its answer.
+    await new Promise((resolve) => session?.ping(resolve));
+    expect(session?.remoteSettings.initialWindowSize).to.equal(MiB);
+    expect(session?.state.remoteWindowSize).to.be.within(3 * MiB - 1_000, 3 * MiB);
+  });
+
+  it("turns off Nagle's algorithm on the sockets of both sides", async () => {
+    const server = await tcpEndpoint('worker', 'w1');
+    const accepted = listenEcho(server);
+    const client = await tcpEndpoint('client', 'c1');
+    const setNoDelay = mock.method(Socket.prototype, 'setNoDelay');
+    const connection = await connect(client, server)
+      .open()
+      .finally(() => setNoDelay.mock.restore());
+    const undelayed = setNoDelay.mock.calls.filter((call) => call.arguments[0] === true).map((call) => call.this);
+    for (const end of [connection, accepted[0]!.connection!]) {
+      expect(undelayed.includes((Reflect.get(end, 'links') as TcpLink[])[0]!.socket)).to.equal(true);
+    }
   });
 
   it('reads a transfer in short slices on both sides, with a free event-loop iteration after each', async () => {
