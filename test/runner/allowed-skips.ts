@@ -66,6 +66,12 @@ export const ALLOWED_SKIPS: readonly AllowedSkip[] = [
     { file: 'test/integration/transport/quic/long-packets.slow.ts' },
     { file: 'test/integration/transport/quic/segmentation.test.ts' },
   ].map(({ file }) => ({ file, when: !isLinux, reason: 'Only Linux has UDP GSO and GRO.' })),
+  {
+    file: 'test/integration/cluster/failure-detection.slow.ts',
+    title: 'after a pause',
+    when: process.platform === 'win32',
+    reason: 'Windows cannot pause a process.',
+  },
   ...[
     { file: 'test/integration/ownership/endings.slow.ts' },
     { file: 'test/integration/ownership/endings.full.ts' },

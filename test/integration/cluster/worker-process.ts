@@ -5,7 +5,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import { type Cluster, formatAddress, Worker } from '../../../src/index.js';
+import { type Cluster, formatAddress, type Options, Worker } from '../../../src/index.js';
 import { probeService, textService } from './support.js';
 
 export class WorkerProcess {
@@ -20,15 +20,27 @@ export class WorkerProcess {
   }
 
   /** Starts a worker of the cluster and resolves when it is registered. */
-  static async start(cluster: Cluster, id: string, listen = '127.0.0.1:0'): Promise<WorkerProcess> {
+  static async start(cluster: Cluster, id: string, listen = '127.0.0.1:0', more: Options = {}): Promise<WorkerProcess> {
     const tls = await cluster.tls('worker', id);
-    const options = JSON.stringify({ id, listen, join: cluster.addresses, tls, tags: { role: 'worker', name: id } });
+    const options = JSON.stringify({
+      id,
+      listen,
+      join: cluster.addresses,
+      tls,
+      tags: { role: 'worker', name: id },
+      ...more,
+    });
     const child = fork(fileURLToPath(import.meta.url), { env: { ...process.env, FLOTILLA_TEST_WORKER: options } });
     const [message] = (await Promise.race([
       once(child, 'message'),
       once(child, 'exit').then(([code]) => Promise.reject(new Error(`worker ${id} exited with ${code}`))),
     ])) as [{ readonly address: string }];
     return new WorkerProcess(id, message.address, child);
+  }
+
+  /** Pauses all its threads, or lets them continue. */
+  signal(name: 'SIGSTOP' | 'SIGCONT'): void {
+    this.child.kill(name);
   }
 
   /** Sends SIGKILL, so no peer is notified. Resolves when the process has exited. */
