@@ -1,7 +1,14 @@
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { type Director, type DirectorOptions, formatAddress, silentLogger, Worker } from '../../../src/index.js';
+import {
+  ClusterClient,
+  type Director,
+  type DirectorOptions,
+  formatAddress,
+  silentLogger,
+  Worker,
+} from '../../../src/index.js';
 import { until } from '../cluster/support.js';
 import { Directors } from './directors.js';
 
@@ -57,6 +64,16 @@ for (const protocol of ['quic', 'tcp'] as const) {
       await world.start('d1', options);
       await until(() => worker.registered);
       expect(worker.stats().endpoint.handshakesResumed).to.be.above(before.handshakesResumed);
+    });
+
+    it('resumes the connection of a client', async () => {
+      const tls = await world.tls('client', 'c1');
+      await using client = await ClusterClient.connect({ ...common, tls, directors: formatAddress(first.address) });
+      await client.metadata.get('key', { timeoutMs: 60_000 });
+      await first.close();
+      const second = await world.start('d1', options);
+      await client.metadata.get('key', { timeoutMs: 60_000 });
+      expect(metric(second, 'handshakes_resumed_ratio')).to.equal(1);
     });
 
     it('has no replaced key in its file', async () => {
