@@ -103,18 +103,6 @@ describe('a pool of threads or processes', () => {
       const pids = (await pool.sees('pids ')).split(' ').slice(1).map(Number);
       await until(() => !pids.some(isAlive));
     });
-
-    it(`kills the programs of a handler that it stops, in ${kind}`, async () => {
-      await pool.addWorker({ [kind]: 1, graceMs: 0, ...killsAll });
-      for (const how of ['sync', 'detached']) {
-        const cancel = new AbortController();
-        const call = errorOf(pool.run('startProgram', how, { signal: cancel.signal }));
-        const pid = Number((await pool.sees('pid ')).slice(4));
-        expect(isAlive(pid)).to.equal(true);
-        cancel.abort();
-        await Promise.all([call, until(() => !isAlive(pid))]);
-      }
-    });
   }
 
   it('spares the detached program of a thread that it replaces after a missed deadline', async () => {

@@ -77,6 +77,7 @@ let lastContext: CallContext | undefined;
 
 const JOBS = {
   thread: () => (isMainThread ? process.pid : threadId),
+  variable: (name: unknown) => process.env[name as string],
   echo: (input: unknown) => input,
   areBuffers: (input: unknown) => (input as unknown[]).map((item) => Buffer.isBuffer(item)),
   instances: () => ({ point: new Point(), url: new URL('https://a.example/b'), json: { toJSON: () => 5 } }),

@@ -9,6 +9,21 @@ import { ThreadCluster } from './thread-cluster.js';
 describe('a handler in a thread', () => describeHandler('threads'));
 describe('a handler in a process', () => describeHandler('processes'));
 
+describe('a process of a pool', () => {
+  it('inherits NODE_OPTIONS without the flags that apply only to its worker', async () => {
+    const { env } = process;
+    const pool = await ThreadCluster.start();
+    try {
+      process.env = { ...env, NODE_OPTIONS: '--no-deprecation --inspect-port=9230' };
+      await pool.addWorker({ processes: 1 });
+      expect(await pool.run('variable', 'NODE_OPTIONS')).to.equal('--no-deprecation');
+    } finally {
+      process.env = env;
+      await pool.close();
+    }
+  });
+});
+
 function describeHandler(kind: 'threads' | 'processes'): void {
   let pool: ThreadCluster;
   /** The input and the values of the last call, as an interceptor sees them. */
