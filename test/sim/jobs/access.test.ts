@@ -52,6 +52,18 @@ describe('a job whose handler checks a permission', () => {
     expect(runs.map(({ context }) => context.peer.id)).to.deep.equal(['ann']);
   });
 
+  it('is told that it lacks a permission that the retrying client lacks', async () => {
+    const { ann, work, run, hooks } = await payroll();
+    const answers: boolean[] = [];
+    hooks.onRun = ({ context }) => void answers.push(context.peer.may('payroll'));
+    const job = await run(ann.once({}, { id: 'a', delayMs: '1d' }));
+    await run(job.cancel());
+    await run(work.once.get('a').retry());
+    await run(job.result());
+    await run((await run(ann.once({}))).result());
+    expect(answers).to.deep.equal([false, true]);
+  });
+
   it('is protected while it runs, and after its worker has died', async () => {
     const { ann, work, run, advance, kill, runs } = await payroll();
     const job = await run(ann.once({ permission: 'payroll', ms: 1e9 }, { id: 'a' }));
