@@ -533,9 +533,10 @@ export class ConnectionManager implements ConnectionOwner {
   private isOverdue({ dial, state, heardMs }: ClientConnection): boolean {
     const { clock, reconnect, silenceMs, target } = this.options;
     const nowMs = clock.nowMs();
+    if (dial === undefined || dial.hasJustResumed(nowMs)) return false;
     // Only the hello is missing, which the transport's handshake timeout does not cover.
     if (state === 'open') return nowMs - heardMs >= silenceMs + this.dialer.patienceMs(target.address);
-    if (dial === undefined || !dial.mayBeLost(nowMs)) return false;
+    if (dial.isAnswered || nowMs < dial.overdueMs) return false;
     const longestMs = Math.max(HANDSHAKE_MS, reconnect.maxMs);
     return nowMs - heardMs >= Math.min(HANDSHAKE_MS * 2 ** this.attempt, longestMs) * starvationFactor(clock);
   }

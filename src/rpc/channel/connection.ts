@@ -458,6 +458,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
       return false;
     }
     this.ack = ack;
+    this.dial?.stopWatchingForPauses();
     this.dialect = dialectOf(ack);
     this.flow?.onHello(ack);
     this.lanes?.onHello(ack);

@@ -45,15 +45,14 @@ export class Dial {
     this.handshake = this.startHandshake({ patienceMs, isWorthWaiting });
   }
 
-  end(): void {
-    this.isEnded = true;
+  /** Call when the peer's hello has arrived or the connection has closed. */
+  stopWatchingForPauses(): void {
     this.pauseTimer?.cancel();
   }
 
-  /** Whether an answer is overdue. That is unknown just after a pause of this process, because timers run before sockets are read. */
-  mayBeLost(nowMs: number): boolean {
-    const hasJustResumed = nowMs - this.pauseTimerDueMs > STALL_MS;
-    return !this.isAnswered && nowMs >= this.overdueMs && !hasJustResumed;
+  /** Whether a pause of this process has just ended. An answer may then be unread, because timers run before sockets are read. */
+  hasJustResumed(nowMs: number): boolean {
+    return nowMs - this.pauseTimerDueMs > STALL_MS;
   }
 
   /** Until when other dials to the peer wait. An answered handshake is checked again then, because the peer may die. */

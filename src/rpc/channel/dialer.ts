@@ -82,6 +82,7 @@ export class Dialer {
 
   /** The connection of a dial has closed, or is not needed anymore. */
   onClosed(dial: Dial, { reason, by, message }: CloseReason): void {
+    dial.stopWatchingForPauses();
     if (!this.end(dial)) return;
     const peer = by === 'timeout' && showsSlowPeer(message) ? 'slow' : 'absent';
     if (reason === 'CONNECT_FAILED') this.peerAt(dial.address).pace.onFailure(peer);
@@ -91,7 +92,7 @@ export class Dialer {
   /** Returns whether the dial's handshake was running. */
   private end(dial: Dial): boolean {
     if (dial.isEnded) return false;
-    dial.end();
+    dial.isEnded = true;
     if (this.waiting.delete(dial)) return false;
     const peer = this.peerAt(dial.address);
     if (peer.latest === dial) peer.latest = undefined;

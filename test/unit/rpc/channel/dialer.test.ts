@@ -56,13 +56,14 @@ describe('the dialer of a node', () => {
   });
 
   it('leaves no timer behind, even if a handshake never ends', async () => {
-    dialer.onOpen(dial(1));
-    dialer.onClosed(dial(2), REFUSED);
+    const opened = dial(1);
+    dialer.onOpen(opened);
+    for (const closed of [opened, dial(2)]) dialer.onClosed(closed, REFUSED);
     expect(clock.timersPending).to.equal(0);
     const endless = dial(3);
     await clock.advance(20_000);
     expect(clock.timersPending).to.equal(0);
-    expect(endless.mayBeLost(clock.nowMs())).to.equal(true);
+    expect(endless.hasJustResumed(clock.nowMs())).to.equal(false);
   });
 
   it('never starts a dial that has ended while it waited', async () => {
