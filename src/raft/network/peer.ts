@@ -2,6 +2,7 @@ import {
   assert,
   type Clock,
   formatAddress,
+  IdleTimer,
   isPermanentRejection,
   type Logger,
   type NodeId,
@@ -104,6 +105,9 @@ export class Peer implements PeerLinkOwner {
   /** Links in a row that ended before a hello, and the earliest time for the next attempt. */
   private failures = 0;
   private retryMs = 0;
+  /** Limits the wait for a hello on the dialed links. After a pause of this process, it leaves time to read one. */
+  private dialTimer: IdleTimer | undefined;
+  private isDialOverdue = false;
   /** When the peer was last checked for silence. */
   private silenceCheckedMs = 0;
   /** Warnings that were logged since the last hello. */
@@ -211,6 +215,7 @@ export class Peer implements PeerLinkOwner {
   /** Ends all links. */
   close(error: RpcError): void {
     for (const link of [...this.links]) link.break(error);
+    this.dialTimer?.stop();
     this.leaveRoute();
   }
 
@@ -329,6 +334,7 @@ export class Peer implements PeerLinkOwner {
     if (nowMs < this.retryMs || this.network.isClosed) return;
     const channel = this.channelTo();
     if (channel === undefined) return;
+    this.startDialTimer();
     for (const trafficClass of LINK_CLASSES) {
       const link = new PeerLink(this, trafficClass, true);
       this.links.add(link);
@@ -339,6 +345,14 @@ export class Peer implements PeerLinkOwner {
       const options = { priority: trafficClass, timeoutMs: 0, compress: this.local.options.compressAboveBytes };
       void link.read(channel.bidiStream(LINK, link.out, options));
     }
+  }
+
+  private startDialTimer(): void {
+    this.dialTimer?.stop();
+    this.isDialOverdue = false;
+    this.dialTimer = new IdleTimer(this.local.clock, this.local.options.connectMsMax, () => {
+      this.isDialOverdue = true;
+    });
   }
 
   /** Uses a link that the peer has dialed, in place of an earlier one. */
@@ -366,13 +380,12 @@ export class Peer implements PeerLinkOwner {
     const link = this.linkFor('control', nowMs);
     if (link === undefined) return;
     if (this.dialed.control !== link) this.watchUnused(this.dialed.control, nowMs);
-    const { options } = this.local;
-    if (link.hello === undefined && link.unansweredMs !== 0 && nowMs - link.unansweredMs > options.connectMsMax) {
+    if (link.hello === undefined && this.isDialOverdue) {
       this.onSilence(link.unansweredMs, nowMs);
       this.retryMs = nowMs; // The wait already served as backoff.
       return;
     }
-    const isSilent = link.probe(nowMs, this.silenceCheckedMs, options);
+    const isSilent = link.probe(nowMs, this.silenceCheckedMs, this.local.options);
     this.silenceCheckedMs = nowMs;
     if (isSilent) this.onSilence(link.unansweredMs, nowMs);
   }
@@ -382,10 +395,10 @@ export class Peer implements PeerLinkOwner {
    * connection, so it is redialed when that takes too long.
    */
   private watchUnused(link: PeerLink | undefined, nowMs: number): void {
-    const { connectMsMax } = this.local.options;
-    if (link === undefined || link.hello !== undefined || nowMs - link.unansweredMs <= connectMsMax) return;
+    if (link === undefined || link.hello !== undefined || !this.isDialOverdue) return;
+    this.startDialTimer();
     link.unansweredMs = nowMs;
-    this.route?.lease.channel.onSilence(nowMs - connectMsMax);
+    this.route?.lease.channel.onSilence(nowMs - this.local.options.connectMsMax);
   }
 
   private onSilence(sinceMs: number, nowMs: number): void {

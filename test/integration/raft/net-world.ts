@@ -27,7 +27,12 @@ import {
 import type { ChunkDeflate } from '../../../src/raft/network/snapshots/chunk-packer.js';
 import { ChannelPool, type Implementation } from '../../../src/rpc/index.js';
 import { systemClock, systemRandom } from '../../../src/system/index.js';
-import { createMemoryNetwork, SimulatedClock, testIdentity } from '../../../src/testing/index.js';
+import {
+  createMemoryNetwork,
+  SimulatedClock,
+  type SimulatedProcess,
+  testIdentity,
+} from '../../../src/testing/index.js';
 import type { Endpoint } from '../../../src/transport/index.js';
 import { MemoryEndpoint } from '../../../src/transport/memory/endpoint.js';
 import type { MemoryNetwork } from '../../../src/transport/memory/index.js';
@@ -96,6 +101,8 @@ export interface DirectorOptions {
   readonly deflate?: ChunkDeflate;
   /** Whether it accepts forwarded commands only in one piece, as versions up to 0.2.0 do. */
   readonly takesNoParts?: boolean;
+  /** Lets a test in virtual time pause the director. */
+  readonly process?: SimulatedProcess;
 }
 
 export abstract class NetWorld {
@@ -103,7 +110,12 @@ export abstract class NetWorld {
   abstract readonly random: Random;
   readonly directors = new Map<string, TestDirector>();
 
-  abstract endpointOf(role: NodeRole, id: string, address?: SocketAddress): Promise<Endpoint>;
+  abstract endpointOf(
+    role: NodeRole,
+    id: string,
+    address?: SocketAddress,
+    process?: SimulatedProcess,
+  ): Promise<Endpoint>;
   /** Waits until `holds()` while time passes. */
   abstract until(what: string, holds: () => boolean): Promise<void>;
   /** Lets time pass. */
@@ -123,9 +135,10 @@ export abstract class NetWorld {
   async director(name: string, given: DirectorOptions = {}): Promise<TestDirector> {
     const identity = testIdentity('director', name);
     const { id } = identity;
-    const endpoint = await this.endpointOf('director', name, given.address);
-    const bulkEndpoint = await this.endpointOf('director', name);
-    const { clock, random } = this;
+    const endpoint = await this.endpointOf('director', name, given.address, given.process);
+    const bulkEndpoint = await this.endpointOf('director', name, undefined, given.process);
+    const { random } = this;
+    const clock = given.process ?? this.clock;
     const addresses = new Map<NodeId, SocketAddress>();
     const warnings: string[] = [];
     const logger: Logger = { ...silentLogger, warn: (_fields, message) => void warnings.push(message) };
@@ -200,9 +213,9 @@ export class MemoryNetWorld extends NetWorld {
   readonly random = new Prng('raft network tests');
   readonly network: MemoryNetwork = createMemoryNetwork({ clock: this.clock, latencyMs: 1 });
 
-  async endpointOf(role: NodeRole, id: string, address?: SocketAddress): Promise<Endpoint> {
+  async endpointOf(role: NodeRole, id: string, address?: SocketAddress, process?: SimulatedProcess): Promise<Endpoint> {
     const identity = testIdentity(role, id);
-    return this.network.createEndpoint({ identity, ...(address === undefined ? {} : { address }) });
+    return this.network.createEndpoint({ identity, ...(address && { address }), ...(process && { process }) });
   }
 
   async until(what: string, holds: () => boolean): Promise<void> {
