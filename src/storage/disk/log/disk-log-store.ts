@@ -337,8 +337,10 @@ export class DiskLogStore implements LogStore {
   private prepareSpare(): void {
     if (this.isPreparing || this.failure !== undefined || this.spare.sizeBytes > 0) return;
     this.isPreparing = true;
+    // A file that is too small for the waiting batch would report free space although the log stays blocked.
+    const batch = this.queue.peek()?.batch ?? EMPTY_BATCH;
     this.spare
-      .prepare(this.nextSegmentBytes)
+      .prepare((this.writer as LogWriter).segmentBytesFor(batch, this.nextSegmentBytes))
       .then(
         () => this.setFull(false),
         (error: unknown) => (isDiskFull(error) ? this.waitForSpace() : this.fail(diskError(error, this.files.path))),

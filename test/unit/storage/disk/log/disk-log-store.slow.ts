@@ -105,6 +105,20 @@ describe('storage/disk: log store', () => {
     expect(indices(await log.open()).length).to.equal(40);
   });
 
+  it('stays full while it has space for a usual segment, but not for the large batch that waits', async () => {
+    const log = new LogHarness();
+    await log.open();
+    log.disk.capacityBytes = log.disk.usedBytes + 2 * SEGMENT_BYTES;
+    const levels: SpaceLevel[] = [];
+    log.store.onSpaceLevel(() => levels.push(log.store.spaceLevel));
+    const appending = log.store.append(batchOf(entryOf(1, 1, 3 * SEGMENT_BYTES)));
+    await log.clock.advance(5_000);
+    expect(levels).to.deep.equal([SPACE_LEVEL.RESERVE]);
+    log.disk.capacityBytes = Number.POSITIVE_INFINITY;
+    await log.run(appending);
+    expect(levels).to.deep.equal([SPACE_LEVEL.RESERVE, SPACE_LEVEL.ENOUGH]);
+  });
+
   it('does not preallocate a segment before half of the current one is written', async () => {
     const log = new LogHarness();
     await log.open();
