@@ -1,15 +1,12 @@
 /** A child process of the test runner. It runs one file after another with mocha, so that modules are loaded only once. */
-import { readFileSync } from 'node:fs';
 import { inspect } from 'node:util';
 import Mocha from 'mocha';
 import './environment.js';
 import { type FileRequest, type FileResult, fileFailure, type Outcome } from './messages.js';
 import { isDeterministic, testTimeoutMs } from './test-files.js';
+import { limitUnstarvedTime, ownCpuMs, readTask } from './unstarved-timeout.js';
 
 const TIMEOUT_MS = testTimeoutMs();
-/** Keeps mocha's own timer from firing. Unlike 0, it differs from the value with which a test turns its timeout off. */
-const UNREACHED_TIMEOUT_MS = 2 ** 30;
-const CLOCK_TICK_MS = 10;
 
 process.on('disconnect', () => process.exit());
 process.on('message', async (request: FileRequest) => {
@@ -24,7 +21,7 @@ process.on('rejectionHandled', (promise) => unhandled.delete(promise));
 async function runFile({ file, grep }: FileRequest): Promise<FileResult> {
   const [startMs, startCpuMs] = [performance.now(), cpuMs()];
   const mocha = new Mocha({ forbidOnly: true, reporter: Mocha.reporters.Base });
-  mocha.timeout(isDeterministic(file) ? UNREACHED_TIMEOUT_MS : TIMEOUT_MS);
+  mocha.timeout(TIMEOUT_MS);
   if (grep !== undefined) mocha.grep(grep);
   await mocha.addFile(`dist/${file.replace(/\.ts$/, '.js')}`).loadFilesAsync();
 
@@ -48,38 +45,8 @@ async function runFile({ file, grep }: FileRequest): Promise<FileResult> {
   return { file, passed, failed, skipped, wallMs: performance.now() - startMs, cpuMs: cpuMs() - startCpuMs };
 }
 
-/**
- * Replaces mocha's timeout. A process with low priority can wait for a core for minutes, so only the time counts in which it
- * runs or has nothing to do.
- */
-function limitUnstarvedTime(runner: Mocha.Runner): void {
-  const nowMs = (): number => ownCpuMs() + performance.eventLoopUtilization().idle;
-  let startMs = nowMs();
-  let test: Mocha.Test | undefined;
-  const timer = setInterval(() => {
-    if (test?.timeout() === 0 || nowMs() - startMs < TIMEOUT_MS) return;
-    startMs = nowMs();
-    throw new Error(`Timeout of ${TIMEOUT_MS} ms exceeded, not counting the wait for a core`);
-  }, 1_000);
-  const restart = (next?: Mocha.Test): void => {
-    test = next;
-    startMs = nowMs();
-  };
-  runner.on('test', restart);
-  runner.on('test end', () => restart());
-  runner.on('end', () => clearInterval(timer));
-}
-
-function ownCpuMs(): number {
-  const { user, system } = process.cpuUsage();
-  return (user + system) / 1_000;
-}
-
 function cpuMs(): number {
-  if (process.platform !== 'linux') return ownCpuMs();
-  const fieldsAfterName = readFileSync('/proc/self/stat', 'utf8').split(') ').at(-1)!.split(' ');
-  const [childUserTicks, childSystemTicks] = fieldsAfterName.slice(13, 15).map(Number);
-  return ownCpuMs() + (childUserTicks! + childSystemTicks!) * CLOCK_TICK_MS;
+  return ownCpuMs() + (process.platform === 'linux' ? readTask('/proc/self').reapedCpuMs : 0);
 }
 
 function describeError(error: unknown): string {

@@ -1,4 +1,4 @@
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { getPriority } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -15,6 +15,9 @@ const PRELUDE = `
   const log = (event) => appendFileSync('events', event + '\\n');
   const count = (event) => readFileSync('events', 'utf8').split('\\n').filter((line) => line === event).length;
   const until = async (event) => { while (count(event) === 0) await sleep(10); };`;
+
+/** A busy loop that ends with its parent. */
+const SPIN = 'while kill -0 $PPID; do :; done';
 
 const passing = (name: string) => `it('passes', () => log('${name}'));`;
 const flaky = (name: string) =>
@@ -80,6 +83,48 @@ describe('the test runner', () => {
     const hanging = run({ 'unit/a.test': `process.on('exit', () => ${block}); ${passing('a')}` }, { timeout });
     expect(hanging.read('failures')).to.include('had not exited 500 ms after the last test');
     expect([endless.end[0], hanging.end[0]]).to.deep.equal([1, 1]);
+  });
+
+  it('does not count the time in which a thread or child process of a deterministic test waits for a core', () => {
+    const core = /Cpus_allowed_list:\s*(\d+)/.exec(readFileSync('/proc/self/status', 'utf8'))![1]!;
+    const thread = `
+      const id = require('node:fs').readlinkSync('/proc/thread-self').split('/').at(-1);
+      require('node:child_process').execFileSync('taskset', ['-pc', '${core}', id]);
+      require('node:os').setPriority(19);
+      require('node:worker_threads').parentPort.postMessage('starved');
+      for (;;);`;
+    const source = `
+      import { spawn } from 'node:child_process';
+      import { once } from 'node:events';
+      import { Worker } from 'node:worker_threads';
+      it('waits for a thread', async () => {
+        const worker = new Worker(${JSON.stringify(thread)}, { eval: true });
+        await once(worker, 'message');
+        await sleep(3_000).finally(() => worker.terminate());
+      });
+      describe('with its own timeout', function () {
+        this.timeout(1_400);
+        it('waits for a process', async () => {
+          const child = spawn('nice', ['-n', '19', 'taskset', '-c', '${core}', 'sh', '-c', '${SPIN}']);
+          await sleep(3_000).finally(() => child.kill('SIGKILL'));
+        });
+      });`;
+    const rival = spawn('taskset', ['-c', core, 'sh', '-c', SPIN]);
+    try {
+      const { end, stdout } = run({ 'unit/a.test': source }, { timeout: 1_500 });
+      expect(end, stdout).to.deep.equal([0, '2 passed, 0 failed, 0 skipped']);
+    } finally {
+      rival.kill();
+    }
+  });
+
+  it('fails for a deterministic hook that never ends, and for a test whose child process spins', () => {
+    const source = `
+      import { spawn } from 'node:child_process';
+      describe('a', () => { beforeEach((done) => {}); ${passing('a')} });
+      describe('b', () => it('spins', function (done) { this.timeout(100); spawn('sh', ['-c', '${SPIN}']); }));`;
+    const { read } = run({ 'unit/a.test': source }, { timeout: 500 });
+    expect(read('failures')).to.match(/before each.*Timeout of 500 ms.*spins.*Timeout of 100 ms/s);
   });
 
   it('runs deterministic tests at low priority only while socket tests run', () => {
