@@ -1,20 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import { expect } from 'chai';
-import { Prng } from '../../../../src/base/index.js';
+import { LIMITS, Prng } from '../../../../src/base/index.js';
 import type { QuicEndpoint } from '../../../../src/transport/quic/index.js';
 import { RawClient, RawPeer } from './raw-peer.js';
-import {
-  ca,
-  closeEndpoints,
-  connect,
-  echo,
-  endpoint,
-  listenEcho,
-  pause,
-  pemFor,
-  unstarvedClock,
-  until,
-} from './support.js';
+import { ca, closeEndpoints, connect, echo, endpoint, heldClock, listenEcho, pause, pemFor, until } from './support.js';
+
+/** For a client whose handshake must not time out on a busy machine. */
+const PATIENT = { transport: { handshakeTimeoutMs: 60_000 } };
 
 function mutate(datagram: Buffer, random: Prng): Buffer {
   const copy = Buffer.from(datagram);
@@ -203,7 +195,7 @@ describe('hostile datagrams', () => {
 
   it('that flood with Initial packets are bounded by the half-open limit', async () => {
     const transport = { halfOpenMax: 4, retryAboveHalfOpen: 4 };
-    const server = await endpoint('worker', 'w1', { transport });
+    const server = await endpoint('worker', 'w1', { clock: heldClock(), transport });
     listenEcho(server);
     for (let i = 0; i < 10; i += 1) await peer.send(await firstFlight(server), server.address);
     await until('the excess to be dropped', () => server.counters.droppedOverLimit === 6);
@@ -225,13 +217,13 @@ describe('address validation by Retry', () => {
   });
 
   it('starts when enough connections are half open', async () => {
-    const server = await endpoint('worker', 'w1', { transport: { retryAboveHalfOpen: 2 } });
+    const server = await endpoint('worker', 'w1', { clock: heldClock(), transport: { retryAboveHalfOpen: 2 } });
     listenEcho(server);
     const peer = await RawPeer.open();
     try {
       for (let i = 0; i < 5; i += 1) await peer.send(await firstFlight(server), server.address);
       await until('retries', () => server.counters.retriesSent === 2);
-      const connection = await connect(await endpoint('client', 'c1'), server).open();
+      const connection = await connect(await endpoint('client', 'c1', PATIENT), server).open();
       expect(await echo(connection, 'let in')).to.equal('let in');
       expect(server.counters.retriesSent).to.equal(3);
     } finally {
@@ -240,10 +232,9 @@ describe('address validation by Retry', () => {
   });
 
   it('locks no client out when unknown peers answer it and then go silent', async () => {
-    const server = await endpoint('worker', 'w1', {
-      clock: unstarvedClock(),
-      transport: { retryAboveHalfOpen: 0, halfOpenMax: 16 },
-    });
+    const clock = heldClock();
+    // One address gets two of the slots.
+    const server = await endpoint('worker', 'w1', { clock, transport: { retryAboveHalfOpen: 0, halfOpenMax: 16 } });
     listenEcho(server);
     const tls = await pemFor('client', 'c1');
     const unauthenticated: RawClient[] = [];
@@ -257,12 +248,15 @@ describe('address validation by Retry', () => {
       await client.flush();
     };
     try {
-      for (let i = 0; i < 40; i += 1) await occupy();
-      await until('strangers to be refused', () => server.counters.droppedOverLimit > 0);
       for (let i = 0; i < 3; i += 1) {
-        await occupy();
-        const connection = await connect(await endpoint('client', `honest${i}`), server).open();
-        expect(await echo(connection, 'let in')).to.equal('let in');
+        const honest = await endpoint('client', `honest${i}`, PATIENT);
+        const refused = server.counters.droppedOverLimit + 12;
+        for (let count = 0; count < 14; count += 1) await occupy();
+        await until('all strangers but two to be refused', () => server.counters.droppedOverLimit === refused);
+        const connecting = connect(honest, server);
+        await until('the client to be refused', () => server.counters.droppedOverLimit > refused);
+        clock.passedMs += LIMITS.handshakeGraceMs + 1;
+        expect(await echo(await connecting.open(), 'let in')).to.equal('let in');
       }
       expect([...server.connections()]).to.have.length(3);
     } finally {

@@ -35,6 +35,21 @@ export function unstarvedClock(): Clock {
   return clock;
 }
 
+/**
+ * A clock that stands still until the test advances it, so the age of a handshake does not depend on the machine's speed.
+ * Timers still fire in real time.
+ */
+export function heldClock(): Clock & { passedMs: number } {
+  const [startMs, startWallMs] = [systemClock.nowMs(), systemClock.wallMs()];
+  const clock = {
+    ...unstarvedClock(),
+    passedMs: 0,
+    nowMs: () => startMs + clock.passedMs,
+    wallMs: () => startWallMs + clock.passedMs,
+  };
+  return clock;
+}
+
 const opened: QuicEndpoint[] = [];
 
 /** An endpoint on loopback that `closeEndpoints` closes. */
