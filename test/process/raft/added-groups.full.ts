@@ -2,6 +2,8 @@ import { expect } from 'chai';
 import { Prng } from '../../../src/base/index.js';
 import { CrashCluster } from './crash-cluster.js';
 
+const ROUNDS = 4;
+
 /** Each round adds a group, which gives another bootstrap during which to kill directors. */
 async function addGroupsUnderKills(cluster: CrashCluster, random: Prng, rounds: number): Promise<void> {
   const groups: number[] = [];
@@ -10,11 +12,13 @@ async function addGroupsUnderKills(cluster: CrashCluster, random: Prng, rounds: 
     let starting: Promise<unknown> = Promise.resolve();
     for (const id of cluster.ids) {
       await starting;
+      cluster.expectNoExit();
       await cluster.kill(id);
-      starting = cluster.startDirector(id, groups).catch(() => undefined); // it may be killed before it is ready
+      starting = cluster.startDirector(id, groups);
     }
     await untilBeginning(cluster, round, round % 2 === 0 ? ['member'] : ['stores', 'member']);
     const killed = cluster.ids.filter(() => random.float() < 0.7);
+    cluster.expectNoExit();
     await Promise.all(killed.map((id) => cluster.kill(id)));
     await starting;
     await Promise.all(killed.map((id) => cluster.startDirector(id, groups)));
@@ -29,17 +33,19 @@ async function addGroupsUnderKills(cluster: CrashCluster, random: Prng, rounds: 
 /** The first director has stored that much of the group. */
 async function untilBeginning(cluster: CrashCluster, group: number, states: readonly string[]): Promise<void> {
   while (!cluster.ids.some((id) => states.includes(cluster.beginningOf(id, group)))) {
+    cluster.expectNoExit();
     await new Promise((resolve) => setTimeout(resolve, 1));
   }
 }
 
 describe('groups that are added to three directors', () => {
   it('bootstrap once, whichever directors are killed meanwhile, and keep their acknowledged writes', async function () {
-    this.timeout(240_000);
+    // Each round starts up to six processes, most of them in sequence, so it gets the time of a whole test.
+    this.timeout(ROUNDS * this.timeout());
     const seed = 'added';
     const cluster = await CrashCluster.start(3);
     try {
-      await addGroupsUnderKills(cluster, new Prng(seed), 4);
+      await addGroupsUnderKills(cluster, new Prng(seed), ROUNDS);
     } catch (error) {
       console.log(`seed ${seed}`);
       throw error;

@@ -36,7 +36,7 @@ export class CrashCluster {
     return cluster;
   }
 
-  /** Resolves when it is ready, waiting for the others if necessary. `groups` are the ids of user groups. */
+  /** Resolves when it is ready or has been killed. `groups` are the ids of user groups. */
   async startDirector(id: string, groups: readonly number[] = []): Promise<void> {
     const fromBuild = import.meta.url.endsWith('.js');
     const file = new URL(fromBuild ? './director-process.js' : './director-process.ts', import.meta.url);
@@ -53,9 +53,16 @@ export class CrashCluster {
     const child = this.running.get(id);
     if (child === undefined) return;
     this.running.delete(id);
+    if (hasExited(child)) return;
     const gone = once(child, 'exit');
     child.kill('SIGKILL');
     await gone;
+  }
+
+  /** Throws if a director has exited without being killed. A wait for it would otherwise end at the test's timeout. */
+  expectNoExit(): void {
+    for (const [id, child] of this.running)
+      if (hasExited(child)) throw new Error(`${id} has exited without being killed`);
   }
 
   /** Commits `text` to a user group through `id`, once the group runs there. Returns the error, or `undefined`. */
@@ -83,11 +90,18 @@ export class CrashCluster {
   private async ask(id: string, question: Question): Promise<unknown> {
     const child = this.running.get(id);
     if (child === undefined) throw new Error(`${id} does not run`);
+    this.expectNoExit();
     const answer = once(child, 'message');
     child.send(question);
-    const [{ said }] = (await answer) as [{ readonly said: unknown }];
-    return said;
+    const answered = new AbortController();
+    const [reply] = await Promise.race([answer, once(child, 'exit', answered)]).finally(() => answered.abort());
+    this.expectNoExit();
+    return (reply as { readonly said: unknown }).said;
   }
+}
+
+function hasExited(child: ChildProcess): boolean {
+  return child.exitCode !== null || child.signalCode !== null;
 }
 
 /** Snapshots and compaction are exercised too. */
