@@ -16,8 +16,8 @@ const PRELUDE = `
   const count = (event) => readFileSync('events', 'utf8').split('\\n').filter((line) => line === event).length;
   const until = async (event) => { while (count(event) === 0) await sleep(10); };`;
 
-/** A busy loop that ends with its parent. */
-const SPIN = 'while kill -0 $PPID; do :; done';
+/** A busy loop that ends with its parent, or after a minute of CPU time. */
+const SPIN = 'ulimit -t 60; while kill -0 $PPID; do :; done';
 
 const passing = (name: string) => `it('passes', () => log('${name}'));`;
 const flaky = (name: string) =>
