@@ -56,11 +56,15 @@ describe('three directors as processes, each with a small disk', () => {
 
   it('can be emptied by a client when the metadata has filled all disks', async () => {
     const { metadata } = await directors.client();
+    // By chance, a disk can fill up to its last page. These files leave space for the small snapshot that releases the log.
+    const reserves = IDS.map((id) => join(directors.data(id), 'reserve'));
+    for (const path of reserves) writeFileSync(path, Buffer.alloc(32 * 1024));
     const refusal = await untilRefused(metadata);
     expect(refusal).to.match(/the disks? of .* full: free space there, or delete keys/);
     await metadata.delete({ prefix: 'bulk/' });
     const { revision } = await metadata.delete({ prefix: 'bulk/' });
     await metadata.compact(revision);
+    for (const path of reserves) rmSync(path);
     await until(async () => !(await directors.output(['status'])).includes('is full'));
     await write(metadata, 20);
   });
