@@ -234,8 +234,10 @@ export const CONSENSUS_REASONS = {
   JOB_ID_CONFLICT: {
     code: 'ALREADY_EXISTS',
     ...FINAL_REJECTION,
-    meaning: "a child's id belongs to a job with another input",
-    remedy: "give the child another id, remove that job, or set `matchBy: 'id'` if the id alone names the work",
+    meaning:
+      "a child's id belongs to a job with another input, to one whose input is unknown because it succeeded before 0.6.0, or to a protected one",
+    remedy:
+      "set `matchBy: 'id'` if the id alone names the work; to do the work again, give the child another id or remove that job",
   },
   JOB_CONDITION_FAILED: {
     code: 'FAILED_PRECONDITION',

@@ -264,10 +264,10 @@ function haveSameHeaders(a: Headers | undefined, b: Headers | undefined): boolea
 const CHANGED_INPUT_WARNING =
   'a parent has submitted its child again with another input, and gets the result of the first input: compute the same input each time, or use another id';
 const CONFLICT_WARNING =
-  "a child was not stored, because its id belongs to a job with another input: use another id, remove that job, or set matchBy: 'id' if the id alone names the work";
+  "a child was not stored, because its id belongs to a job whose input differs or is unknown: set matchBy: 'id' if the id alone names the work; to do the work again, give the child another id or remove that job";
 const PROTECTED_WARNING =
   "a child was not stored, because its id belongs to a job that may be protected from the client of the parent's root: use another id, or give that client the permissions of the job's submitter";
 const REPEATED_WORK_WARNING =
-  "a child that is not idempotent and has succeeded runs again, because its parent was removed and its input has changed: set matchBy: 'id' if the id alone names the work";
+  "a child that is not idempotent and has succeeded runs again, because its parent was removed and has submitted it with another input: set matchBy: 'id' if the id alone names the work";
 const UNKNOWN_INPUT_WARNING =
   'a parent shares a job that has succeeded under Flotilla 0.5.0 or earlier, so their inputs cannot be compared';

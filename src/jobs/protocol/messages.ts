@@ -329,7 +329,8 @@ export function unknownJob({ method, id }: JobRef): RpcError {
 
 export function idConflict({ method, id }: JobRef): RpcError {
   const problem = `the job ${JSON.stringify(id)} of ${method} was not submitted by this parent, and its input differs or is unknown`;
-  const remedy = "give the child another id, remove that job, or set matchBy: 'id' if the id alone names the work";
+  const remedy =
+    "set matchBy: 'id' if the id alone names the work; to do the work again, give the child another id or remove that job";
   return RpcError.of('JOB_ID_CONFLICT', `${problem}: ${remedy}`);
 }
 

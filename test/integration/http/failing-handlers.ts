@@ -174,6 +174,11 @@ export const PASSED_ON: Record<string, FormUse> = {
   'a queued call': (form, client) => client.service(Inner).queued(form as never),
   'a batched call': (form, client) => client.service(Inner).batched(form as never),
   'a server stream': (form, client) => readAll(client.service(Inner).stream(form as never)),
+  'a call with more fields, whose error the handler creates again': (form, client) =>
+    client
+      .service(Inner)
+      .unary({ ...form, user: 'ann' } as never)
+      .catch(({ message, details }: RpcError) => raise(RpcError.of('INPUT_INVALID', message, { details }))),
   'an actor': (form, client) => Careless.at(client, SECRET).add(form as never),
 };
 

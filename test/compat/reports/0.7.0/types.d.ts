@@ -25,6 +25,7 @@ interface AccessRule {
 class AccessRules {
     constructor(rules: readonly AccessRule[]);
     readonly all: readonly AccessRule[];
+    includes(holder: Holder, other: Holder): boolean;
     may(holder: Holder, permission: string): boolean;
     ruleFor(input: Holder): AccessRule | undefined;
 }
@@ -6178,8 +6179,8 @@ const RPC_REASONS: {
         readonly retryable: false;
         readonly passing: 'no';
         readonly code: 'ALREADY_EXISTS';
-        readonly meaning: "a child's id belongs to a job with another input";
-        readonly remedy: "give the child another id, remove that job, or set `matchBy: 'id'` if the id alone names the work";
+        readonly meaning: "a child's id belongs to a job with another input, to one whose input is unknown because it succeeded before 0.6.0, or to a protected one";
+        readonly remedy: "set `matchBy: 'id'` if the id alone names the work; to do the work again, give the child another id or remove that job";
     };
     readonly JOB_CONDITION_FAILED: {
         readonly maybeExecuted: false;
