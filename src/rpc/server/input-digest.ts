@@ -1,6 +1,6 @@
-/** Identifies a rejected input without revealing it, so that a gateway can tell whether its HTTP client has sent that input. */
+/** Identifies a rejected input, so that a gateway can tell whether its HTTP client has sent that input. */
 import { hash } from 'node:crypto';
-import { isRecord, objectOf, type RpcError, rejectedInputOf } from '../../base/index.js';
+import { isRecord, LIMITS, objectOf, type RpcError, rejectedInputOf } from '../../base/index.js';
 import { encodeMessage, joinedMessage } from '../wire/message.js';
 
 /**
@@ -10,7 +10,9 @@ import { encodeMessage, joinedMessage } from '../wire/message.js';
 export function rejectionDigest(input: unknown, { message, details }: RpcError): string | undefined {
   try {
     if (input === undefined || input === null || bytesOf(input).length > INPUT_BYTES_MAX) return undefined;
-    return hash('sha256', bytesOf(sortKeys([input, message, details])), 'base64');
+    // The rest of a long message is not sent.
+    const text = message.slice(0, LIMITS.errorMessageCharsMax - 1);
+    return hash('sha256', bytesOf(sortKeys([input, text, details])), 'base64');
   } catch {
     // No message can hold it.
     return undefined;

@@ -145,6 +145,11 @@ describe('the errors of handlers at the gateway', () => {
     });
   }
 
+  it("shows the beginning of a schema's long message", async () => {
+    for (const { message } of await errorsOfForm('a call, which gets one field', { email: 'a'.repeat(2_000) }))
+      expect(message).to.include('Expected number');
+  });
+
   it('compares no form above 64 KiB', async () => {
     expectHidden(await errorsOfForm('a call', { email: 'a'.repeat(65_536) }));
   });
