@@ -96,8 +96,9 @@ describeTransports('certificates', (endpoint, isTcp) => {
     const root = await authority('Root');
     const limited = await authority('Upper', root, { pathLength: 0 });
     const lower = await authority('Lower', limited);
-    // With this certificate of the same CA in its own CA file, the node with the long chain can start.
-    const unlimited = await authority('Upper', root, { key: limited.key });
+    // With this certificate of the same CA in its own CA file, the node with the long chain can start. It expires first, or
+    // the node would present it as the renewed one.
+    const unlimited = await authority('Upper', root, { key: limited.key, notAfter: new Date(Date.now() + 86_400_000) });
     const open = async (role: 'worker' | 'client', isStrict: boolean) => {
       const { cert, key } = await issue({ role, id: role, by: isStrict ? root : lower });
       const tls = isStrict
