@@ -56,6 +56,16 @@ describe('storage/disk: real files', () => {
     expect(await reopen(), 'a second time').to.have.length(40);
   });
 
+  it('and their new directories are accessible only to their owner', async () => {
+    const files = await NodeFileSystem.at(join(directory, 'data'));
+    await (await files.create('log')).close();
+    const modes = await Promise.all(
+      [files.path, join(files.path, 'log')].map(async (path) => (await stat(path)).mode & 0o777),
+    );
+    // Windows has no such permissions.
+    if (process.platform !== 'win32') expect(modes).to.deep.equal([0o700, 0o600]);
+  });
+
   it('lose no acknowledged entry when the writer is killed repeatedly', async () => {
     let durable = 0;
     for (let round = 0; round < 5; round += 1) {
