@@ -66,7 +66,11 @@ export class AccessRules {
     const rightsOf = (each: Holder): readonly string[] =>
       each.role === 'director' ? ['*'] : (this.ruleFor(each)?.rights ?? []);
     const rights = rightsOf(holder);
-    return rightsOf(other).every((wanted) => rights.some((granted) => covers(granted, wanted)));
+    return rightsOf(other).every((wanted) =>
+      parseRangePermission(wanted) === undefined
+        ? rights.some((granted) => covers(granted, wanted))
+        : this.may(holder, wanted),
+    );
   }
 }
 

@@ -1,8 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { CallPeer, Headers } from '../../rpc/index.js';
-import { withPermissions } from '../protocol/permissions.js';
 import { hasEnded } from '../protocol/status.js';
-import { isNeeded, type Parent } from './child-index.js';
+import { isNeeded } from './child-index.js';
 import type { Claims } from './claims.js';
 import type { BrokerDependencies } from './dependencies.js';
 import type { ParentAttempt } from './families.js';
@@ -11,16 +10,7 @@ import { restartedBy } from './job-access.js';
 import type { JobGuard } from './job-guard.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobTable } from './job-table.js';
-import {
-  type Account,
-  depthOf,
-  isSafeToRepeat,
-  type JobRecord,
-  linkOf,
-  nameOf,
-  type Protection,
-  type StoredParent,
-} from './record.js';
+import { type Account, depthOf, isSafeToRepeat, type JobRecord, linkOf, nameOf, type StoredParent } from './record.js';
 import { mayReadRoot, mayShareById, protectionOfRoot } from './sharing.js';
 
 /** A submitted job whose id exists. */
@@ -65,8 +55,7 @@ export class Duplicates {
     const match = this.matchInput(job, record, input);
     if (isById) {
       const isKnown = isSameInput(match) || attempt.parent.children.has(job);
-      const mayUse = isKnown || mayShareById(attempt.parent, job, record, this.deps.access);
-      return mayUse ? 'use' : this.conflict(job, attempt, PROTECTED_WARNING);
+      return isKnown ? 'use' : this.decideById(job, record, attempt, peer);
     }
     if (!hasParentWithId(job, record, attempt)) {
       if (match === 'unknown') return this.decideForUnknownInput(job, record, attempt);
@@ -100,15 +89,15 @@ export class Duplicates {
     // Jobs in a cycle would keep each other forever.
     if (attempt.descendsFrom(job)) return;
     const record = this.claims.recordOf(job);
-    if (isById && !parent.children.has(job) && !isSameInput(this.matchInput(job, record, input)))
-      this.inheritProtection(parent, protectionOfRoot(job, record));
-    if (job.state === 'succeeded' && isLeftover(job, record, attempt) && mayChange(job, record, peer)) {
+    // A parent that does not know the job's input must not open the job to the readers of its own root.
+    const isBlind = isById && !isSameInput(this.matchInput(job, record, input));
+    if (!isBlind && job.state === 'succeeded' && isLeftover(job, record, attempt) && mayChange(job, record, peer)) {
       table.transfer(job, record, link);
       table.families.setParent(job, parent, link);
     }
     if (!parent.children.has(job) && mayChange(job, record, peer)) this.refreshIfStale(duplicate, record, peer);
     if (this.needsDepth(job, record, link) && mayChange(job, record, peer)) this.deepen(job, record, attempt);
-    table.families.share(job, parent, account);
+    table.families.share(job, parent, account, isBlind);
     if (job.asChild !== undefined) job.asChild.isResultRead = false;
     // A handler may use a client with its own certificate.
     if (this.guard.missingToReadFamily(job, record, peer) !== undefined)
@@ -148,6 +137,13 @@ export class Duplicates {
     for (const { job } of shared) this.table.families.share(job, nameOf(peer), account);
   }
 
+  /** For a job with another or an unknown input. One that has expired is replaced; see {@link refreshIfStale}. */
+  private decideById(job: JobEntry, record: JobRecord, attempt: ParentAttempt, peer: CallPeer): Decision {
+    if (!mayShareById(attempt.parent, job, record, this.deps.access))
+      return this.conflict(job, attempt, PROTECTED_WARNING);
+    return isStale(job, record) && mayChange(job, record, peer) ? 'replace' : 'use';
+  }
+
   /** Parents that share a child on purpose must finish across an upgrade. */
   private decideForUnknownInput(job: JobEntry, record: JobRecord, attempt: ParentAttempt): Decision {
     if (!mayReadRoot(attempt.parent, protectionOfRoot(job, record), this.deps.access))
@@ -156,21 +152,12 @@ export class Duplicates {
     return 'use';
   }
 
-  /** Each root of a shared child opens it to its readers. So a root that has not known the child's input takes on its protection. */
-  private inheritProtection({ root: { job: root } }: Parent, { permissions }: Protection): void {
-    if (root === undefined || permissions === undefined) return;
-    const record = this.claims.recordOf(root);
-    if (permissions.every((permission) => record.permissions?.includes(permission))) return;
-    this.table.update(root, record, { permissions: withPermissions(record.permissions, permissions) });
-  }
-
   /**
    * A job that is only kept for other parents runs again for a new one. Suppose that all parents share a child that fetches
    * exchange rates and is kept for a minute. One failed parent must not freeze those rates for a week.
    */
-  private refreshIfStale({ job, input, isById }: Duplicate, record: JobRecord, peer: CallPeer): void {
-    if (!job.isKeptForParents || record.state === 'interrupted' || !isSafeToRepeat(record)) return;
-    if (!isById && !isSameInput(this.matchInput(job, record, input))) return;
+  private refreshIfStale({ job, input }: Duplicate, record: JobRecord, peer: CallPeer): void {
+    if (!isStale(job, record) || !isSameInput(this.matchInput(job, record, input))) return;
     this.table.updateWithInput(job, record, restartedBy(peer, record, this.wallMs(), true), input);
   }
 
@@ -221,6 +208,10 @@ export class Duplicates {
   private wallMs(): number {
     return Math.floor(this.deps.clock.wallMs());
   }
+}
+
+function isStale(job: JobEntry, record: JobRecord): boolean {
+  return job.isKeptForParents && record.state !== 'interrupted' && isSafeToRepeat(record);
 }
 
 /** The peer acts for the family, so only the job's own protection counts. */

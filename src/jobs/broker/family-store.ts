@@ -87,16 +87,26 @@ export class FamilyStore {
     return this.shares.get(job)?.has(sharer) === true;
   }
 
+  /** Whether a parent shares the job by its id, without knowing its input. */
+  isSharedBlindly(job: JobEntry, parent: Parent): boolean {
+    return this.shares.get(job)?.get(parent)?.isBlind === true;
+  }
+
   /** @param account pays for the key */
-  share(job: JobEntry, sharer: Sharer, account: Account): void {
+  share(job: JobEntry, sharer: Sharer, account: Account, isBlind = false): void {
     if (this.isSharedWith(job, sharer)) return;
     const { method, id, sequence, submittedAtMs } = job;
     const by = typeof sharer === 'string' ? sharer : sharer.submission;
     const key = `${SHARE_PREFIX}${pathOf(job)}/${typeof by === 'string' ? keyOfText(by) : pathOf(by)}`;
-    const stored: StoredShare = { job: { method, id, sequence, submittedAtMs }, by, account };
+    const stored: StoredShare = {
+      job: { method, id, sequence, submittedAtMs },
+      by,
+      account,
+      ...(isBlind && { isBlind }),
+    };
     const value = toBytes(stored, 'share');
     this.jobs.journal.set([key, value]);
-    this.addShare(job, sharer, { key, account, bytes: key.length + value.length });
+    this.addShare(job, sharer, { key, account, isBlind, bytes: key.length + value.length });
   }
 
   onUpdate(job: JobEntry, record: JobRecord): void {
@@ -150,14 +160,14 @@ export class FamilyStore {
   }
 
   private loadShare(key: string, value: Uint8Array): void {
-    const { job, by, account } = fromBytes(value) as StoredShare;
+    const { job, by, account, isBlind = false } = fromBytes(value) as StoredShare;
     const child = this.findSubmission(job);
     const sharer = typeof by === 'string' ? by : this.findSubmission(by);
     if (child === undefined || sharer === undefined) {
       this.jobs.journal.set([key, undefined]);
       return;
     }
-    const share = { key, account, bytes: key.length + value.length };
+    const share = { key, account, isBlind, bytes: key.length + value.length };
     this.addShare(child, typeof sharer === 'string' ? sharer : this.parentFor(sharer), share);
   }
 
@@ -189,12 +199,15 @@ export const SHARE_BYTES = 300;
 interface Share {
   readonly key: string;
   readonly account: Account;
+  readonly isBlind: boolean;
   readonly bytes: number;
 }
 
 interface StoredShare {
   readonly job: Submission;
   readonly by: Submission | string;
+  /** A 0.6.0 leader ignores it. */
+  readonly isBlind?: true;
   readonly account: Account;
 }
 

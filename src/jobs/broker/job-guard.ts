@@ -20,12 +20,13 @@ export class JobGuard {
     return missingPermission(record, peer) ?? this.missingToReadFamily(job, record, peer);
   }
 
-  /** The result of a shared child is part of each of its families, so one of them is enough. */
+  /** The result of a shared child is part of each family that knows its input, so one of them is enough. */
   missingToReadFamily(job: JobEntry, record: JobRecord, peer: CallPeer): string | undefined {
     if (job.asChild?.protector === undefined || runsFamily(record, peer)) return undefined;
     if (this.table.families.isSharedWith(job, nameOf(peer))) return undefined;
     let missing: string | undefined;
     for (const parent of job.asChild.parents) {
+      if (this.table.families.isSharedBlindly(job, parent)) continue;
       missing = missingForRoot(parent, peer, (root) => missingPermission(root, peer));
       if (missing === undefined) break;
     }

@@ -59,12 +59,14 @@ describe('a child whose id alone names the work', () => {
   });
 
   it('runs again with the new input if it has expired, and is only kept for a failed parent', async () => {
-    const { books, build, run, advance, failing } = await byId();
+    const { books, build, run, advance, failing, tenant } = await byId();
     await run(books.render.configure({ keepMs: 30_000 }));
     failing.add('a');
     await build('a', { parts: [{ id: 'rates', text: 'monday' }] });
     await advance(40_000);
-    expect(await build('b', { parts: [{ id: 'rates', text: 'tuesday' }] })).to.equal('tuesday');
+    const book = { permission: 'publish', parts: [{ id: 'rates', text: 'tuesday' }] };
+    expect(await build('b', book, await tenant('acme', ['*']))).to.equal('tuesday');
+    await rejects(run(books.render.get('rates').result()), /publish/);
   });
 
   it('otherwise runs again, with a warning if it is not idempotent', async () => {
@@ -125,12 +127,18 @@ describe('a child whose id alone names the work', () => {
       expect(await build('d', printed('guess'), asWorker)).to.equal('JOB_ID_CONFLICT');
     });
 
-    it('passes its protection on to the root that shares it', async () => {
+    it('stays closed to the readers of a root that shares it, or that has the id of its removed root', async () => {
       const { books, build, run, tenant, changeLeader } = await bookCluster(3, { compatibility: '0.5' });
-      await build('a', SECRET, await tenant('acme', ['call:*', 'publish']));
-      await build('b', printed('guess'), await tenant('auditor', ['call:*', 'publish']));
+      const [acme, auditor] = [
+        await tenant('acme', ['call:*', 'publish']),
+        await tenant('auditor', ['call:*', 'publish']),
+      ];
+      await build('a', SECRET, acme);
+      await run(acme.build.get('a').remove());
+      for (const id of 'ab') expect(await build(id, printed('guess'), auditor)).to.equal('salaries');
+      await rejects(run(books.print.get('x').result()), /publish/);
       await changeLeader();
-      for (const job of [books.print.get('x'), books.build.get('b')]) await rejects(run(job.result()), /publish/);
+      await rejects(run(books.print.get('x').result()), /publish/);
     });
 
     it('is never repeated for a corrected parent, even if that may not have its result', async () => {
