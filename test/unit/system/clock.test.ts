@@ -1,6 +1,7 @@
 import { createHook } from 'node:async_hooks';
 import { mock } from 'node:test';
 import { expect } from 'chai';
+import { measuringClock } from '../../../src/system/clock.js';
 import { systemClock } from '../../../src/system/index.js';
 
 /** The fields of a timer of Node.js with which a test can end it without waiting. */
@@ -59,6 +60,14 @@ describe('systemClock', () => {
     );
     for (const [timer] of timers) timer.cancel();
     expect([...timers.map(([, added]) => added), count() - before]).to.deep.equal([0, 1, 0]);
+  });
+
+  it('has a companion for measurements, whose timers never keep the process alive', () => {
+    const before = process.getActiveResourcesInfo();
+    const timer = measuringClock.setTimer(60_000, expect.fail);
+    const during = process.getActiveResourcesInfo();
+    timer.cancel();
+    expect(during).to.deep.equal(before);
   });
 
   it('defers work until the event loop has handled its pending events', async () => {
