@@ -55,7 +55,8 @@ export class Duplicates {
     const match = this.matchInput(job, record, input);
     if (isById) {
       const isKnown = isSameInput(match) || attempt.parent.children.has(job);
-      return isKnown ? 'use' : this.decideById(job, record, attempt, peer);
+      const mayUse = isKnown || mayShareById(attempt.parent, job, record, this.deps.access);
+      return mayUse ? 'use' : this.conflict(job, attempt, PROTECTED_WARNING);
     }
     if (!hasParentWithId(job, record, attempt)) {
       if (match === 'unknown') return this.decideForUnknownInput(job, record, attempt);
@@ -90,7 +91,8 @@ export class Duplicates {
     if (attempt.descendsFrom(job)) return;
     const record = this.claims.recordOf(job);
     // A parent that does not know the job's input must not open the job to the readers of its own root.
-    const isBlind = isById && !isSameInput(this.matchInput(job, record, input));
+    const isBlind =
+      table.families.isSharedBlindly(job, parent) || (isById && !isSameInput(this.matchInput(job, record, input)));
     if (!isBlind && job.state === 'succeeded' && isLeftover(job, record, attempt) && mayChange(job, record, peer)) {
       table.transfer(job, record, link);
       table.families.setParent(job, parent, link);
@@ -114,6 +116,10 @@ export class Duplicates {
     const changes = restartedBy(peer, record, this.wallMs(), true);
     if (record.parent !== undefined && hasParentWithId(job, record, attempt)) {
       if (!startsAgain(record, record.parent, link)) return;
+      if (this.table.families.isSharedBlindly(job, parent)) {
+        this.table.update(job, record, changes);
+        return;
+      }
       const next = record.parent.isAdopted === true ? adoption(link) : link;
       this.table.update(job, record, { ...changes, parent: next });
       this.table.families.setParent(job, parent, next);
@@ -137,13 +143,6 @@ export class Duplicates {
     for (const { job } of shared) this.table.families.share(job, nameOf(peer), account);
   }
 
-  /** For a job with another or an unknown input. One that has expired is replaced; see {@link refreshIfStale}. */
-  private decideById(job: JobEntry, record: JobRecord, attempt: ParentAttempt, peer: CallPeer): Decision {
-    if (!mayShareById(attempt.parent, job, record, this.deps.access))
-      return this.conflict(job, attempt, PROTECTED_WARNING);
-    return isStale(job, record) && mayChange(job, record, peer) ? 'replace' : 'use';
-  }
-
   /** Parents that share a child on purpose must finish across an upgrade. */
   private decideForUnknownInput(job: JobEntry, record: JobRecord, attempt: ParentAttempt): Decision {
     if (!mayReadRoot(attempt.parent, protectionOfRoot(job, record), this.deps.access))
@@ -157,7 +156,8 @@ export class Duplicates {
    * exchange rates and is kept for a minute. One failed parent must not freeze those rates for a week.
    */
   private refreshIfStale({ job, input }: Duplicate, record: JobRecord, peer: CallPeer): void {
-    if (!isStale(job, record) || !isSameInput(this.matchInput(job, record, input))) return;
+    if (!job.isKeptForParents || record.state === 'interrupted' || !isSafeToRepeat(record)) return;
+    if (!isSameInput(this.matchInput(job, record, input))) return;
     this.table.updateWithInput(job, record, restartedBy(peer, record, this.wallMs(), true), input);
   }
 
@@ -208,10 +208,6 @@ export class Duplicates {
   private wallMs(): number {
     return Math.floor(this.deps.clock.wallMs());
   }
-}
-
-function isStale(job: JobEntry, record: JobRecord): boolean {
-  return job.isKeptForParents && record.state !== 'interrupted' && isSafeToRepeat(record);
 }
 
 /** The peer acts for the family, so only the job's own protection counts. */

@@ -26,7 +26,7 @@ export class JobGuard {
     if (this.table.families.isSharedWith(job, nameOf(peer))) return undefined;
     let missing: string | undefined;
     for (const parent of job.asChild.parents) {
-      if (this.table.families.isSharedBlindly(job, parent)) continue;
+      if (parent !== job.asChild.protector && this.table.families.isSharedBlindly(job, parent)) continue;
       missing = missingForRoot(parent, peer, (root) => missingPermission(root, peer));
       if (missing === undefined) break;
     }

@@ -58,15 +58,13 @@ describe('a child whose id alone names the work', () => {
     expect(warnings.filter((line) => line.includes('child'))).to.deep.equal([]);
   });
 
-  it('runs again with the new input if it has expired, and is only kept for a failed parent', async () => {
-    const { books, build, run, advance, failing, tenant } = await byId();
+  it('is not taken from a failed parent that keeps it beyond its expiry', async () => {
+    const { books, build, run, advance, failing } = await byId();
     await run(books.render.configure({ keepMs: 30_000 }));
     failing.add('a');
-    await build('a', { parts: [{ id: 'rates', text: 'monday' }] });
+    await build('a', { parts: [{ id: 'x', text: 'first' }] });
     await advance(40_000);
-    const book = { permission: 'publish', parts: [{ id: 'rates', text: 'tuesday' }] };
-    expect(await build('b', book, await tenant('acme', ['*']))).to.equal('tuesday');
-    await rejects(run(books.render.get('rates').result()), /publish/);
+    expect(await build('b', { parts: [{ id: 'x', text: 'second' }] })).to.equal('first');
   });
 
   it('otherwise runs again, with a warning if it is not idempotent', async () => {
@@ -139,6 +137,18 @@ describe('a child whose id alone names the work', () => {
       await rejects(run(books.print.get('x').result()), /publish/);
       await changeLeader();
       await rejects(run(books.print.get('x').result()), /publish/);
+    });
+
+    it('stays closed when a root with the id of its removed root restarts it', async () => {
+      const { books, build, run, advance, tenant } = await byId();
+      const acme = await tenant('acme', ['call:*', 'publish']);
+      const root = await run(
+        acme.build({ permission: 'publish', parts: [{ text: 'salaries', ms: 5_000 }] }, { id: 'a' }),
+      );
+      await advance(2_000);
+      await run(root.remove());
+      expect(await build('a', { parts: [{ text: 'guess' }] }, acme)).to.equal('salaries');
+      await rejects(run(books.render.get('a/0').result()), /publish/);
     });
 
     it('is never repeated for a corrected parent, even if that may not have its result', async () => {
