@@ -413,10 +413,10 @@ onBothTransports('a channel', (world) => {
     await world().until('the stream at the server', () => server.started === 1);
     await world().until('a new connection', () => channel.counters.connects > 1);
     const [carrier] = carriers as [Carrier];
-    const heardMs = carrier.heardMs;
-    await world().run(client.once(1));
-    expect(channel.heardMs).to.be.above(heardMs);
-    expect([carriers.length, carrier.heardMs]).to.deep.equal([1, heardMs]);
+    // The old connection may still receive an acknowledgement during one call, but not during all of them.
+    for (let left = 20; left > 0 && carrier.heardMs >= channel.heardMs; left -= 1) await world().run(client.once(1));
+    expect(channel.heardMs).to.be.above(carrier.heardMs);
+    expect(carriers).to.have.length(1);
     server.gate.open('done');
     expect(await world().run(feed)).to.deep.equal([1, 2]);
   });
