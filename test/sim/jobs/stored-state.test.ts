@@ -172,6 +172,13 @@ describe('stored jobs', () => {
       expect(attempts.map((each) => each.error?.failureId)).to.deep.equal(['b49e876496777d39', '4aab5acab0a4a7dd']);
     });
 
+    it('stay closed to the readers of a root that shares them blindly', async () => {
+      const { work, run } = await withKeys(JSON.parse(readProjectFile('test/compat/formats/jobs-3-blind.json')));
+      const children = await run(childrenOf(work.safe.get('open')));
+      expect(children.map(({ id }) => id)).to.deep.equal(['secret/0']);
+      await rejects(run(work.safe.get('secret/0').result()), /needs the permission payroll/);
+    });
+
     it('stay in the family of a cancelled parent after a retry, and finish', async () => {
       const { work, run, start } = await open();
       start();
