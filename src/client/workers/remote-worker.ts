@@ -99,8 +99,8 @@ export class RemoteWorker implements Candidate {
   unready: string | undefined;
   /** Whether a handshake that a call has caused is running, and is not overdue. */
   isDialing = false;
-  /** Whether the last such handshake has become overdue. */
-  isDialOverdue = false;
+  /** For how many of the client's checks the current handshake has been running, whatever has caused it. */
+  handshakeChecks = 0;
   /** Whether queued calls have a request for slots at the worker. */
   isAskedForSlots = false;
   /** Whether a call waits for the outcome of a ping. */
@@ -271,7 +271,7 @@ export class RemoteWorker implements Candidate {
 
   /** Lets the calls of an unresponsive worker look for another one. */
   rescueCalls(): void {
-    if (this.connection === 'connecting' && this.isDialOverdue) {
+    if (this.connection === 'connecting' && this.handshakeChecks > HANDSHAKE_CHECKS_MAX) {
       let misses = 0;
       for (const call of [...this.unaryCalls]) if (call.moveIfUnsent?.() === false && ++misses >= MISSES_MAX) break;
     }
@@ -310,3 +310,8 @@ const MISSES_MAX = 4;
 function zoneOf(record: WorkerRecord): string | undefined {
   return Object.hasOwn(record.tags, 'zone') ? record.tags.zone : undefined;
 }
+/**
+ * A handshake may take as long as a connected worker may be silent before it is suspected: about a second. The unary
+ * calls that wait for it then move to a worker that is already connected.
+ */
+export const HANDSHAKE_CHECKS_MAX = 8;

@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/index.js';
 import { HANDSHAKES_MAX } from '../../rpc/index.js';
 import { ownLoadOf } from '../balancing/route.js';
-import type { RemoteWorker } from './remote-worker.js';
+import { HANDSHAKE_CHECKS_MAX, type RemoteWorker } from './remote-worker.js';
 
 export interface WorkerConnectionsDependencies {
   readonly clock: Clock;
@@ -89,10 +89,11 @@ export class WorkerConnections {
    */
   check(nowMs: number, closesIdle: boolean): void {
     for (const [worker, checks] of this.dialing) {
-      if (checks < DIAL_CHECKS_MAX) this.dialing.set(worker, checks + 1);
-      else this.endDial(worker, true);
+      if (checks < HANDSHAKE_CHECKS_MAX) this.dialing.set(worker, checks + 1);
+      else this.endDial(worker);
     }
     for (const worker of this.connected) {
+      worker.handshakeChecks = worker.connection === 'connecting' ? worker.handshakeChecks + 1 : 0;
       if (isInUse(worker)) worker.usedMs = nowMs;
       else if (closesIdle && isExpendable(worker, nowMs)) this.deps.disconnect(worker);
     }
@@ -113,7 +114,6 @@ export class WorkerConnections {
     if (this.dialing.size >= HANDSHAKES_MAX || !this.makeRoom()) return false;
     this.dialing.set(worker, 0);
     worker.isDialing = true;
-    worker.isDialOverdue = false;
     worker.keep(this.deps.clock.nowMs());
     return true;
   }
@@ -128,10 +128,9 @@ export class WorkerConnections {
     return oldest !== undefined;
   }
 
-  private endDial(worker: RemoteWorker, isOverdue = false): boolean {
+  private endDial(worker: RemoteWorker): boolean {
     if (!this.dialing.delete(worker)) return false;
     worker.isDialing = false;
-    worker.isDialOverdue = isOverdue;
     worker.refreshStanding();
     return true;
   }
@@ -156,8 +155,3 @@ function lastUseMs({ usedMs, answeredMs }: RemoteWorker): number {
 const IDLE_MS = 60_000;
 /** A subset in use marks its workers as used more often than this. */
 const URGENT_MS = 1_000;
-/**
- * A handshake may take as long as a connected worker may be silent before it is suspected: about a second. The unary
- * calls that wait for it then move to a worker that is already connected.
- */
-const DIAL_CHECKS_MAX = 8;
