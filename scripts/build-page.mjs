@@ -1,4 +1,7 @@
-/** Bundles the dashboard's page with its libraries into `dist/src/dashboard/page`, from where directors serve it. */
+/**
+ * Bundles the dashboard's page and the report of a load test with their libraries into `dist/src/dashboard/page`, where
+ * directors and the command read them.
+ */
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -13,7 +16,11 @@ mkdirSync(target, { recursive: true });
 for (const name of ['index.html', 'icon.svg']) copyFileSync(join(source, name), join(target, name));
 const { outputFiles, metafile } = await build({
   absWorkingDir: root,
-  entryPoints: ['main.tsx', 'page.css'].map((name) => ({ in: join(source, name), out: 'page' })),
+  entryPoints: [
+    { in: join(source, 'main.tsx'), out: 'page' },
+    { in: join(source, 'page.css'), out: 'page' },
+    { in: join(source, 'report.tsx'), out: 'report' },
+  ],
   outdir: target,
   bundle: true,
   minify: true,

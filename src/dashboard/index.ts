@@ -1,5 +1,7 @@
 export { Dashboard, type DashboardOptions } from './dashboard.js';
 export type { ChildrenQuery, JobReader, JobsQuery } from './job-requests.js';
+export { reportHtml } from './report-html.js';
+export type { ReportChart, ReportPage, ReportTable } from './report-page.js';
 export type {
   EventView,
   JobAction,

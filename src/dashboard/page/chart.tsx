@@ -7,10 +7,39 @@ export interface Series {
   readonly values: readonly (number | null)[];
   /** The dash pattern, so that lines can be distinguished without colour. */
   readonly dash?: readonly number[] | undefined;
+  /** The name of a CSS variable. */
+  readonly colour?: string | undefined;
   readonly format: (value: number) => string;
 }
 
-/** A chart over time, with a legend that follows the pointer. */
+export interface HorizontalAxis {
+  readonly label: string;
+  readonly values: readonly number[];
+  readonly format: (value: number) => string;
+  /** Default: `format`. */
+  readonly formatTick?: (value: number) => string;
+  /** The distances that ticks may have. */
+  readonly tickSteps?: readonly number[];
+  /** Whether the values are Unix times in seconds. The legend then shows the latest values by default. */
+  readonly isTime?: boolean;
+  /** Default: the first value. */
+  readonly min?: number;
+  /** Whether each value is drawn as a point, because there are few. */
+  readonly hasPoints?: boolean;
+}
+
+interface PlotProps {
+  readonly label: string;
+  readonly x: HorizontalAxis;
+  readonly series: readonly Series[];
+  /** Labelled vertical lines. */
+  readonly marks?: readonly { readonly at: number; readonly label: string }[] | undefined;
+  readonly height: number;
+  /** The vertical axis reaches at least this value. */
+  readonly topMin: number;
+}
+
+/** A chart over the time of day. */
 export function Chart(props: {
   readonly label: string;
   readonly endMs: number;
@@ -18,11 +47,24 @@ export function Chart(props: {
   readonly series: readonly Series[];
 }) {
   const { label, endMs, stepMs, series } = props;
+  const steps = series[0]?.values.length ?? 0;
+  const x: HorizontalAxis = {
+    label: 'Time',
+    values: Array.from({ length: steps }, (_, at) => (endMs - (steps - 1 - at) * stepMs) / 1_000),
+    format: (time) => new Date(time * 1_000).toTimeString().slice(0, 8),
+    formatTick: (time) => new Date(time * 1_000).toTimeString().slice(0, 5),
+    tickSteps: MINUTES.map((minutes) => 60 * minutes),
+    isTime: true,
+  };
+  return <Plot label={label} x={x} series={series} height={HEIGHT} topMin={1} />;
+}
+
+/** A line chart, with a legend that follows the pointer. */
+export function Plot(props: PlotProps) {
+  const { label, x, series, height } = props;
   const container = useRef<HTMLDivElement>(null);
   const chart = useRef<uPlot | undefined>(undefined);
-  const steps = series[0]?.values.length ?? 0;
-  const times = Array.from({ length: steps }, (_, at) => (endMs - (steps - 1 - at) * stepMs) / 1_000);
-  const data = [times, ...series.map(({ values }) => [...values])] as uPlot.AlignedData;
+  const data = [[...x.values], ...series.map(({ values }) => [...values])] as uPlot.AlignedData;
   const latest = useRef(data);
   latest.current = data;
   useEffect(() => {
@@ -30,11 +72,11 @@ export function Chart(props: {
     if (parent === null) return undefined;
     const create = (): void => {
       chart.current?.destroy();
-      chart.current = new uPlot(optionsOf(parent, series), latest.current, parent);
-      show(chart.current, latest.current);
+      chart.current = new uPlot(optionsOf(parent, props), latest.current, parent);
+      show(chart.current, latest.current, x);
     };
     create();
-    const resized = new ResizeObserver(() => chart.current?.setSize({ width: parent.clientWidth, height: HEIGHT }));
+    const resized = new ResizeObserver(() => chart.current?.setSize({ width: parent.clientWidth, height }));
     resized.observe(parent);
     const theme = matchMedia('(prefers-color-scheme: dark)');
     theme.addEventListener('change', create);
@@ -45,57 +87,106 @@ export function Chart(props: {
     };
   }, []);
   useEffect(() => {
-    if (chart.current !== undefined) show(chart.current, data);
+    if (chart.current !== undefined) show(chart.current, data, x);
   }, [data]);
   return <div class="chart" ref={container} role="img" aria-label={label} />;
 }
 
-/** While the pointer is outside the chart, the legend shows the latest values. */
-function show(chart: uPlot, data: uPlot.AlignedData): void {
+function show(chart: uPlot, data: uPlot.AlignedData, { isTime }: HorizontalAxis): void {
   chart.setData(data);
-  if ((chart.cursor.left ?? -1) < 0 && data[0].length > 0) chart.setLegend({ idx: data[0].length - 1 });
+  const isPointerOutside = (chart.cursor.left ?? -1) < 0;
+  if (isTime && isPointerOutside && data[0].length > 0) chart.setLegend({ idx: data[0].length - 1 });
 }
 
-function optionsOf(parent: HTMLElement, series: readonly Series[]): uPlot.Options {
+function optionsOf(parent: HTMLElement, { x, series, marks = [], height, topMin }: PlotProps): uPlot.Options {
   const style = getComputedStyle(parent);
-  const colour = (name: string): string => style.getPropertyValue(name).trim();
+  const colourOf = (name: string): string => style.getPropertyValue(name).trim();
   const axis = {
-    stroke: colour('--muted'),
+    stroke: colourOf('--muted'),
     font: `11px ${style.fontFamily}`,
-    grid: { stroke: colour('--line'), width: 1 },
+    grid: { stroke: colourOf('--line'), width: 1 },
     ticks: { show: false },
   };
   const [first] = series;
+  const { min, tickSteps, formatTick = x.format, isTime = false, hasPoints = false } = x;
   return {
     width: parent.clientWidth,
-    height: HEIGHT,
+    height,
+    padding: [marks.length === 0 ? null : MARK_ROWS * MARK_ROW_HEIGHT, null, null, null],
     cursor: { y: false, points: { size: 5 } },
     legend: { live: true, markers: { dash: (_chart, at) => borderStyleOf(series[at - 1]?.dash) } },
     axes: [
       {
         ...axis,
         size: 24,
-        incrs: MINUTES.map((minutes) => 60 * minutes),
-        values: (_chart, times) => times.map((time) => new Date(time * 1_000).toTimeString().slice(0, 5)),
+        ...(tickSteps && { incrs: [...tickSteps] }),
+        values: (_chart, values) => values.map(formatTick),
       },
-      { ...axis, size: 62, values: (_chart, values) => values.map((value) => first?.format(value) ?? '') },
-    ],
-    scales: { y: { range: (_chart, _min, max) => [0, Math.max(max, 1) * 1.05] } },
-    series: [
       {
-        label: 'Time',
-        value: (_chart, time) => (time === null ? '–' : new Date(time * 1_000).toTimeString().slice(0, 8)),
+        ...axis,
+        size: isTime ? 62 : 72,
+        values: (_chart, values) => values.map((value) => first?.format(value) ?? ''),
       },
-      ...series.map(({ label, dash, format }) => ({
+    ],
+    scales: {
+      x: {
+        time: isTime,
+        ...(min !== undefined && { range: (_chart, from, to) => [from === x.values[0] ? min : from, to] }),
+      },
+      y: { range: (_chart, _min, max) => [0, (Math.max(max, topMin) || 1) * 1.05] },
+    },
+    hooks: { draw: [(chart) => drawMarks(chart, marks, colourOf('--text'), style.fontFamily)] },
+    series: [
+      { label: x.label, value: (_chart, value) => (value === null ? '–' : x.format(value)) },
+      ...series.map(({ label, dash, colour = dash === undefined ? '--accent' : '--text', format }) => ({
         label,
-        stroke: colour(dash === undefined ? '--accent' : '--text'),
+        stroke: colourOf(colour),
         width: 1.5,
-        points: { show: false },
+        points: { show: hasPoints, ...(!isTime && !hasPoints && { filter: isolatedPoints }) },
         ...(dash === undefined ? {} : { dash: [...dash] }),
         value: (_chart: uPlot, value: number | null) => (value === null ? '–' : format(value)),
       })),
     ],
   };
+}
+
+/** The values between two gaps, which no line shows. */
+function isolatedPoints({ data }: uPlot, series: number): number[] {
+  const has = (at: number): boolean => typeof data[series]?.[at] === 'number';
+  return Array.from(data[0], (_, at) => at).filter((at) => has(at) && !has(at - 1) && !has(at + 1));
+}
+
+/** Draws each mark as a dashed line. A label takes the first row that has room for it, or is left out. */
+function drawMarks(chart: uPlot, marks: NonNullable<PlotProps['marks']>, colour: string, fontFamily: string): void {
+  const { ctx, bbox } = chart;
+  const pixel = uPlot.pxRatio;
+  const rowEnds = Array.from({ length: MARK_ROWS }, () => 0);
+  ctx.save();
+  Object.assign(ctx, {
+    strokeStyle: colour,
+    fillStyle: colour,
+    lineWidth: pixel,
+    textAlign: 'left',
+    textBaseline: 'top',
+  });
+  ctx.font = `${11 * pixel}px ${fontFamily}`;
+  ctx.setLineDash([3 * pixel, 3 * pixel]);
+  for (const { at, label } of marks.toSorted((a, b) => a.at - b.at)) {
+    const left = Math.round(chart.valToPos(at, 'x', true));
+    if (left < bbox.left || left > bbox.left + bbox.width) continue;
+    const width = ctx.measureText(label).width + 8 * pixel;
+    const from = left + width > ctx.canvas.width ? left - width : left;
+    const row = rowEnds.findIndex((end) => end <= from);
+    const top = row * MARK_ROW_HEIGHT * pixel;
+    ctx.beginPath();
+    ctx.moveTo(left, row === -1 ? bbox.top : top);
+    ctx.lineTo(left, bbox.top + bbox.height);
+    ctx.stroke();
+    if (row === -1) continue;
+    rowEnds[row] = from + width;
+    ctx.fillText(label, from + 4 * pixel, top);
+  }
+  ctx.restore();
 }
 
 function borderStyleOf(dash: Series['dash']): string {
@@ -149,6 +240,8 @@ function shownSteps(known: number): number {
 }
 
 const HEIGHT = 140;
+const MARK_ROWS = 3;
+const MARK_ROW_HEIGHT = 13;
 const MINUTES = [1, 2, 5, 10, 15, 30];
 const SPARK_WIDTH = 120;
 const SPARK_HEIGHT = 18;

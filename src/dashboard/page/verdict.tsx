@@ -54,7 +54,7 @@ export function VerdictLine({ state: { snapshot, connection, trouble } }: { read
   );
 }
 
-function StatusLine(props: {
+export function StatusLine(props: {
   readonly level: 'well' | 'degraded' | 'down';
   readonly word: string;
   readonly text: string;
