@@ -43,6 +43,7 @@ import { JobPolls, type PollRequest } from './job-polls.js';
 import { type ClusterClientOptions, clientNumbers } from './options.js';
 import { type ClientStats, clientMetrics, clientStats } from './stats.js';
 import type { WorkerRegistry } from './worker-registry.js';
+import type { RemoteWorker } from './workers/remote-worker.js';
 
 /**
  * The client of a cluster. Each call goes directly to a worker: the balancing strategy picks one from those that serve
@@ -329,6 +330,11 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   callableWorkers(): readonly WorkerRecord[] {
     const lapsed = this.env.workers.lapsed();
     return lapsed.length === 0 ? this.workers() : [...this.workers(), ...lapsed.map(({ record }) => record)];
+  }
+
+  /** The workers with their live counters and health, which stay readable after a worker has left. @internal */
+  observedWorkers(): readonly RemoteWorker[] {
+    return this.env.workers.list();
   }
 
   /** A method as workers advertise it; `undefined` if none serves it. @internal */

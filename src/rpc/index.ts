@@ -66,6 +66,7 @@ export { BackgroundCompressor, type CompressionPolicy, readPayload } from './mes
 export { isReopenable, reopenable } from './messages/reopenable.js';
 export { ResendableSource } from './messages/resendable-source.js';
 export { MessageSource } from './messages/source.js';
+export { isCollection, isNodeStream } from './messages/source-kinds.js';
 export { isMoved } from './moved.js';
 export { CallGroup, CallGroups } from './overload/call-groups.js';
 export { expiredError, isQueueTimeout, isShed, shedError } from './overload/errors.js';
@@ -132,7 +133,7 @@ export {
   type SlotRequest,
   SlotService,
 } from './slot-service.js';
-export { type Messages, messagesOf, type RequestAndMessages, withMessages } from './stream-input.js';
+export { hasRequest, type Messages, messagesOf, type RequestAndMessages, withMessages } from './stream-input.js';
 export { printableReason, readUnready, unreadyError, unreadyReasonOf } from './unready.js';
 export { LANE_PAYLOAD_MAX } from './wire/frame.js';
 export { ANY_SLOT_FEATURE } from './wire/hello.js';

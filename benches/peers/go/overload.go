@@ -104,7 +104,7 @@ func (c grpcClient) capacity(args arguments) float64 {
 	return float64(calls.Load()) / time.Since(start).Seconds()
 }
 
-// offer runs the phases of an open loop, on the schedule of src/cli/load/offer-load.ts.
+// offer runs the phases of an open loop, on the schedule of src/cli/load/schedule.ts.
 func (c grpcClient) offer(args overload) []*endedCall {
 	var calls []*endedCall
 	var running sync.WaitGroup

@@ -1,3 +1,4 @@
+import { createReadStream } from 'node:fs';
 import { messageOf } from '../../base/index.js';
 import { readLines } from '../../system/index.js';
 import { UsageError } from '../failure.js';
@@ -21,6 +22,28 @@ export async function* readJsonLines(text: string): AsyncGenerator<unknown, void
     number += 1;
     if (line.trim() !== '') yield parseJson(line, name, number);
   }
+}
+
+/**
+ * Reads a whole JSON Lines file, and skips its empty lines. `-` stands for standard input.
+ *
+ * @throws UsageError or FlotillaError `FILE_UNUSABLE`, with file and line
+ */
+export async function readJsonLinesFile(file: string): Promise<unknown[]> {
+  const name = file === '-' ? STANDARD_INPUT : file;
+  const values: unknown[] = [];
+  let number = 0;
+  for await (const line of readLines(file === '-' ? process.stdin : createReadStream(file), name)) {
+    number += 1;
+    if (/[[{,]\s*$/.test(line)) {
+      throw new UsageError(
+        `${name}:${number}: each line must be one whole JSON value; \`jq -c\` converts other layouts`,
+      );
+    }
+    if (line.trim() !== '') values.push(parseJson(line, name, number));
+  }
+  if (values.length === 0) throw new UsageError(`${name} is empty; it must have one JSON value on each line`);
+  return values;
 }
 
 /**

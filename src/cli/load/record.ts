@@ -3,8 +3,10 @@ import { RpcError } from '../../base/index.js';
 
 /** Latencies in milliseconds. */
 export interface Latencies {
+  readonly mean: number;
   readonly p50: number;
   readonly p90: number;
+  readonly p95: number;
   readonly p99: number;
   readonly p999: number;
   readonly max: number;
@@ -18,15 +20,33 @@ export interface ErrorCount {
   readonly message: string;
 }
 
+export interface RecordOptions {
+  /** Aborted at the end of the load. A call that is cancelled afterwards has been stopped, and has not failed. */
+  readonly ended?: AbortSignal;
+  /** Called for the first error of each code and reason. */
+  readonly onNewError?: (error: ErrorCount) => void;
+}
+
 /** Latencies and errors of the calls that have ended so far. */
 export class LoadRecord {
   failed = 0;
+  stopped = 0;
+  /** The latencies of the calls that succeeded. */
+  readonly successes = new LatencyHistogram();
   private readonly errors = new Map<string, { code: string; reason: string; count: number; message: string }>();
-  private readonly successes = new LatencyHistogram();
+  private readonly options: RecordOptions;
+
+  constructor(options: RecordOptions = {}) {
+    this.options = options;
+  }
 
   /** Number of calls that succeeded. */
   get calls(): number {
     return this.successes.count;
+  }
+
+  get ended(): number {
+    return this.calls + this.failed + this.stopped;
   }
 
   success(latencyMs: number): void {
@@ -34,20 +54,20 @@ export class LoadRecord {
   }
 
   failure(error: unknown): void {
-    const { code, reason, message } = RpcError.from(error);
+    if (isStopped(error, this.options.ended)) {
+      this.stopped += 1;
+      return;
+    }
+    const { code, reason, message } = kindOf(error);
     this.failed += 1;
     const key = `${code} ${reason}`;
     const known = this.errors.get(key);
-    if (known === undefined) this.errors.set(key, { code, reason, count: 1, message });
-    else known.count += 1;
-  }
-
-  percentileMs(percentile: number): number {
-    return this.successes.percentileMs(percentile);
-  }
-
-  latencies(): Latencies {
-    return this.successes.latencies();
+    if (known !== undefined) known.count += 1;
+    else {
+      const first = { code, reason, count: 1, message };
+      this.errors.set(key, first);
+      this.options.onNewError?.(first);
+    }
   }
 
   /** Errors by code and reason, the most frequent one first. */
@@ -56,21 +76,45 @@ export class LoadRecord {
   }
 }
 
-/** Records latencies with three significant digits. The percentiles of an empty histogram are 0. */
+/** Whether a call has failed only because the end of the load has cancelled it. */
+export function isStopped(error: unknown, ended: AbortSignal | undefined): boolean {
+  return ended?.aborted === true && RpcError.from(error).reason === 'CANCELLED_BY_CALLER';
+}
+
+/** An error that the library does not know comes from a script, such as its `AssertionError`. */
+function kindOf(error: unknown): Omit<ErrorCount, 'count'> {
+  const known = RpcError.from(error);
+  if (known === error || known.code !== 'UNKNOWN') return known;
+  return { code: 'SCRIPT', reason: error instanceof Error ? error.name : 'Error', message: known.message };
+}
+
+/** Records latencies in constant memory. The figures of an empty histogram are 0. */
 export class LatencyHistogram {
-  private readonly histogram: Histogram = build({
-    lowestDiscernibleValue: 1,
-    highestTrackableValue: TICKS_MAX,
-    numberOfSignificantValueDigits: 3,
-    autoResize: false,
-  });
+  private readonly histogram: Histogram;
+
+  constructor(significantDigits: 2 | 3 = 3) {
+    this.histogram = build({
+      lowestDiscernibleValue: 1,
+      highestTrackableValue: TICKS_MAX,
+      numberOfSignificantValueDigits: significantDigits,
+      autoResize: false,
+    });
+  }
 
   get count(): number {
     return this.histogram.totalCount;
   }
 
+  get meanMs(): number {
+    return Math.round(this.histogram.mean) / TICKS_PER_MS;
+  }
+
   add(latencyMs: number): void {
     this.histogram.recordValue(Math.min(Math.max(Math.round(latencyMs * TICKS_PER_MS), 1), TICKS_MAX));
+  }
+
+  merge(other: LatencyHistogram): void {
+    this.histogram.add(other.histogram);
   }
 
   percentileMs(percentile: number): number {
@@ -78,44 +122,13 @@ export class LatencyHistogram {
   }
 
   latencies(): Latencies {
-    const [p50 = 0, p90 = 0, p99 = 0, p999 = 0, max = 0] = [50, 90, 99, 99.9, 100].map((percentile) =>
+    const [p50 = 0, p90 = 0, p95 = 0, p99 = 0, p999 = 0, max = 0] = [50, 90, 95, 99, 99.9, 100].map((percentile) =>
       this.percentileMs(percentile),
     );
-    return { p50, p90, p99, p999, max };
-  }
-}
-
-/**
- * Counts the calls of each worker over the whole test. The client's counts reset when a worker leaves and rejoins, so
- * this class sums their increments.
- */
-export class WorkerCalls {
-  private readonly totals = new Map<string, number>();
-  private readonly seen = new Map<string, number>();
-
-  /** Call it before the test with the client's counts, so that earlier calls are not included. */
-  start(workers: readonly { readonly id: string; readonly calls: number }[]): void {
-    for (const { id, calls } of workers) this.seen.set(id, calls);
-  }
-
-  /** Adds the calls since the last update. Call it about once a second, so that departing workers are counted. */
-  update(workers: readonly { readonly id: string; readonly calls: number }[]): void {
-    for (const { id, calls } of workers) {
-      const before = this.seen.get(id) ?? 0;
-      this.totals.set(id, (this.totals.get(id) ?? 0) + (calls >= before ? calls - before : calls));
-      this.seen.set(id, calls);
-    }
-    const present = new Set(workers.map(({ id }) => id));
-    for (const id of this.seen.keys()) if (!present.has(id)) this.seen.delete(id);
-  }
-
-  /** The calls of each worker, sorted by worker id. */
-  counts(): [id: string, calls: number][] {
-    return [...this.totals].sort(([a], [b]) => ORDER.compare(a, b));
+    return { p50, p90, p95, p99, p999, max, mean: this.meanMs };
   }
 }
 
 /** The histogram counts in tenths of a microsecond, up to the longest `--timeout`. */
 const TICKS_PER_MS = 10_000;
 const TICKS_MAX = 86_400_000 * TICKS_PER_MS;
-const ORDER = new Intl.Collator('en', { numeric: true });

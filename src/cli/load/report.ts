@@ -1,167 +1,147 @@
-import { formatCount, formatPairs, formatTable } from '../output/format.js';
-import { ProgressLine, type ProgressOutput } from '../output/progress-line.js';
-import type { ErrorCount, Latencies, LoadRecord, WorkerCalls } from './record.js';
-import type { LoadOutcome, LoadPlan } from './run-load.js';
+/** The figures of a test with a constant load. */
+import type { Measurement, TestPlan } from './measure-load.js';
+import type { Direction, MethodRecord, StreamRecord } from './method-record.js';
+import type { ErrorCount, Latencies, LoadRecord } from './record.js';
+import type { WorkerEvent, WorkerLog } from './worker-log.js';
+import type { Workload } from './workload.js';
 
-/** The result of a load test. `--json` prints it as it is. */
-export interface LoadReport {
+/** The result of a load test. With a script, its calls are the iterations. */
+export interface LoadReport extends CallFigures {
+  /** The method, or the file of the script. */
   readonly method: string;
+  readonly kind: Workload['kind'];
   readonly payloadBytes: number | undefined;
   readonly concurrency: number;
   readonly ratePerSecond: number | undefined;
+  readonly warmupMs: number | undefined;
+  /** From the end of the warm-up until the last call has ended. */
   readonly durationMs: number;
-  /** Calls that succeeded. */
-  readonly calls: number;
-  readonly failed: number;
+  /** The period over which `throughput` is the average. */
+  readonly measuredMs: number;
   /** Calls that were due with `--rate` but never sent, because too many were in flight. */
   readonly unsent: number;
   /** Attempts that followed a failed one. */
   readonly retries: number;
   /** How often a call was also sent to another worker, because those already handling it had stopped responding. */
   readonly rescues: number;
+  /** The methods that a script has called. */
+  readonly methods: readonly MethodFigures[] | undefined;
+  /** Number of attempts by worker id. */
+  readonly workers: Readonly<Record<string, number>>;
+  readonly workerEvents: readonly WorkerEvent[];
+}
+
+export interface CallFigures {
+  /** Calls that succeeded. */
+  readonly calls: number;
+  readonly failed: number;
+  /** Calls that the end of the test has cancelled. */
+  readonly stopped: number;
   /** Successful calls per second. */
   readonly throughput: number;
   readonly latencyMs: Latencies;
-  /** Number of attempts by worker id. */
-  readonly workers: Readonly<Record<string, number>>;
   readonly errors: readonly ErrorCount[];
+  readonly stream: StreamFigures | undefined;
 }
 
-export interface ReportParts {
+export interface MethodFigures extends CallFigures {
   readonly method: string;
-  readonly payloadBytes: number | undefined;
-  readonly plan: LoadPlan;
-  readonly outcome: LoadOutcome;
+}
+
+export interface StreamFigures extends Readonly<Record<Direction, FlowFigures>> {
+  /** `undefined` without any message. */
+  readonly firstMessageMs: Latencies | undefined;
+  readonly gapMs: Latencies | undefined;
+  /** Streams that were stopped before their first message. */
+  readonly silent: number;
+}
+
+export interface FlowFigures {
+  readonly messages: number;
+  readonly bytes: number;
+  readonly messagesPerSecond: number;
+  readonly bytesPerSecond: number;
+}
+
+export interface ReportParts extends Pick<LoadReport, 'method' | 'kind' | 'payloadBytes' | 'retries' | 'rescues'> {
+  readonly plan: TestPlan;
+  readonly measurement: Measurement;
   readonly record: LoadRecord;
-  readonly retries: number;
-  readonly rescues: number;
-  readonly workers: WorkerCalls;
+  readonly methods: ReadonlyMap<string, MethodRecord>;
+  readonly workers: WorkerLog;
 }
 
 export function createReport(parts: ReportParts): LoadReport {
-  const { method, payloadBytes, plan, outcome, record, retries, rescues, workers } = parts;
-  const { calls, failed } = record;
+  const { method, kind, payloadBytes, plan, measurement, record, retries, rescues, workers } = parts;
+  const methodFigures = [...parts.methods]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([name, each]) => ({ method: name, ...figuresOf(each.record, each.stream, parts) }));
   return {
     method,
+    kind,
     payloadBytes,
     concurrency: plan.concurrency,
     ratePerSecond: plan.ratePerSecond,
-    durationMs: Math.round(outcome.elapsedMs),
-    calls,
-    failed,
-    unsent: outcome.unsent,
+    warmupMs: plan.warmupMs,
+    durationMs: Math.round(measurement.elapsedMs),
+    measuredMs: Math.round(measurement.throughput.periodMs),
+    ...figuresOf(record, kind === 'script' ? undefined : parts.methods.get(method)?.stream, parts),
+    throughput: roundRate(measurement.throughput.perSecond),
+    unsent: measurement.unsent,
     retries,
     rescues,
-    throughput: Math.round((calls / Math.max(outcome.elapsedMs, 1)) * 1_000),
-    latencyMs: record.latencies(),
+    methods: kind === 'script' ? methodFigures : undefined,
     workers: Object.fromEntries(workers.counts()),
-    errors: record.errorCounts(),
+    workerEvents: workers.events,
   };
 }
 
-/** The report as readable text. */
-export function formatReport(report: LoadReport): string {
-  const { calls, failed, unsent, retries, rescues, latencyMs, errors } = report;
-  const unsentText = unsent === 0 ? '' : `, ${formatCount(unsent)} due but not sent`;
-  const rescuesText = rescues === 0 ? '' : `, ${formatCount(rescues)} also sent to another worker`;
-  const blocks = [
-    formatPairs([
-      ['method', methodText(report)],
-      [
-        'calls',
-        `${formatCount(calls)} answered, ${formatCount(failed)} failed${unsentText}, ${formatCount(retries)} retries${rescuesText}`,
-      ],
-      ['throughput', `${formatCount(report.throughput)}/s over ${(report.durationMs / 1_000).toFixed(1)} s`],
-      ['p50', milliseconds(latencyMs.p50)],
-      ['p90', milliseconds(latencyMs.p90)],
-      ['p99', milliseconds(latencyMs.p99)],
-      ['p99.9', milliseconds(latencyMs.p999)],
-      ['max', milliseconds(latencyMs.max)],
-    ]),
-    workersText(report),
-  ];
-  if (errors.length > 0) blocks.push(errorsText(errors));
-  return blocks.join('\n\n');
+function figuresOf(record: LoadRecord, stream: StreamRecord | undefined, parts: ReportParts): CallFigures {
+  const { calls, failed, stopped } = record;
+  return {
+    calls,
+    failed,
+    stopped,
+    throughput: roundRate(perSecond(calls, workMsOf(parts))),
+    latencyMs: record.successes.latencies(),
+    errors: record.errorCounts(),
+    stream: stream && {
+      firstMessageMs: stream.firstMessages.count === 0 ? undefined : stream.firstMessages.latencies(),
+      gapMs: stream.gaps.count === 0 ? undefined : stream.gaps.latencies(),
+      silent: stream.silent,
+      sent: flowOf(stream, 'sent', parts),
+      received: flowOf(stream, 'received', parts),
+    },
+  };
 }
 
-function methodText({ method, payloadBytes, concurrency, ratePerSecond }: LoadReport): string {
-  const payload = payloadBytes === undefined ? '' : `, ${formatCount(payloadBytes)} bytes`;
-  const load =
-    ratePerSecond === undefined ? `${formatCount(concurrency)} callers` : `${formatCount(ratePerSecond)} calls/s due`;
-  return `${method}${payload}, ${load}`;
+/**
+ * Each of the two rates can only be too low: that during the load misses the messages of the last calls of an open loop,
+ * and that of the successful calls misses endless streams.
+ */
+function flowOf(stream: StreamRecord, direction: Direction, parts: ReportParts): FlowFigures {
+  const rate = (unit: 'messages' | 'bytes'): number =>
+    roundRate(
+      Math.max(
+        perSecond(stream.duringLoad[direction][unit], parts.measurement.loadMs),
+        perSecond(stream.ofSuccesses[direction][unit], workMsOf(parts)),
+      ),
+    );
+  const { messages, bytes } = stream.total[direction];
+  return { messages, bytes, messagesPerSecond: rate('messages'), bytesPerSecond: rate('bytes') };
 }
 
-function workersText({ workers }: LoadReport): string {
-  const total = Object.values(workers).reduce((sum, calls) => sum + calls, 0);
-  return formatTable(
-    [
-      { title: 'WORKER', value: ([id]) => id },
-      { title: 'CALLS', value: ([, calls]) => formatCount(calls), align: 'right' },
-      { title: 'SHARE', value: ([, calls]) => `${((100 * calls) / Math.max(total, 1)).toFixed(1)} %`, align: 'right' },
-    ],
-    Object.entries(workers),
-  );
+/** The time that all successful calls take at the measured throughput. The rates of their parts refer to it. */
+function workMsOf({ record, measurement }: ReportParts): number {
+  return record.calls === 0 ? measurement.loadMs : (1_000 * record.calls) / measurement.throughput.perSecond;
 }
 
-export function errorsText(errors: readonly ErrorCount[]): string {
-  return formatTable(
-    [
-      { title: 'ERROR', value: ({ code, reason }) => `${code} (${reason})` },
-      { title: 'COUNT', value: (error) => formatCount(error.count), align: 'right' },
-      { title: 'FIRST MESSAGE', value: ({ message }) => message },
-    ],
-    errors,
-  );
+function perSecond(count: number, durationMs: number): number {
+  return durationMs === 0 ? 0 : (1_000 * count) / durationMs;
 }
 
-/** Shows the progress of a load test: a bar that is redrawn on a terminal, or one line per second elsewhere. */
-export class LoadProgress {
-  private readonly output: ProgressOutput;
-  private readonly record: LoadRecord;
-  private readonly durationMs: number;
-  private readonly line: ProgressLine;
-  private lastMs = 0;
-  private lastCalls = 0;
-
-  constructor(output: ProgressOutput, record: LoadRecord, durationMs: number) {
-    this.output = output;
-    this.line = new ProgressLine(output);
-    this.record = record;
-    this.durationMs = durationMs;
-  }
-
-  /** How often to call {@link show}, in milliseconds. */
-  get intervalMs(): number {
-    return this.output.isTTY === true ? 250 : 1_000;
-  }
-
-  show(elapsedMs: number): void {
-    const { record, output } = this;
-    const calls = record.calls + record.failed;
-    const seconds = Math.max(elapsedMs - this.lastMs, 1) / 1_000;
-    const rate = formatCount(Math.round((calls - this.lastCalls) / seconds));
-    this.lastMs = elapsedMs;
-    this.lastCalls = calls;
-    const failed = record.failed === 0 ? '' : `  ${formatCount(record.failed)} failed`;
-    const figures = `${rate}/s  p50 ${milliseconds(record.percentileMs(50))}  p99 ${milliseconds(record.percentileMs(99))}${failed}`;
-    const time = `${(elapsedMs / 1_000).toFixed(0)}/${(this.durationMs / 1_000).toFixed(0)} s`;
-    if (output.isTTY !== true) {
-      output.write(`${time}  ${figures}\n`);
-      return;
-    }
-    const share = Math.min(elapsedMs / this.durationMs, 1);
-    this.line.show(`[${'#'.repeat(Math.round(share * BAR)).padEnd(BAR, '.')}] ${time}  ${figures}`);
-  }
-
-  /** Removes the bar from the terminal. */
-  end(): void {
-    this.line.end();
-  }
+/** A whole number if that is within 1 % of the rate, and otherwise three significant digits. */
+function roundRate(rate: number): number {
+  const whole = Math.round(rate);
+  return Math.abs(whole - rate) <= 0.01 * rate ? whole : Number(rate.toPrecision(3));
 }
-
-/** Formats a latency with three significant digits: `0.438 ms`, `12.1 ms`. */
-export function milliseconds(latencyMs: number): string {
-  return `${Number(latencyMs.toPrecision(3))} ms`;
-}
-
-const BAR = 24;

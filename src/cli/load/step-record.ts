@@ -1,5 +1,6 @@
-import type { CallOutcome, EndedCall, Phase } from './offer-load.js';
 import { type Latencies, LatencyHistogram } from './record.js';
+import { type CallOutcome, type EndedCall, TIMER_JITTER_MS } from './run-load.js';
+import type { Phase } from './schedule.js';
 
 /** One offered load of a sweep. */
 export interface StepPlan {
@@ -15,7 +16,7 @@ export interface StepPlan {
 /** The light load that follows a step. */
 export interface RecoveryPlan extends Phase {
   /** The latencies at this load before any overload. */
-  readonly baselineMs: Latencies;
+  readonly baselineMs: Pick<Latencies, 'p90'>;
 }
 
 export interface StepResult {
@@ -119,5 +120,4 @@ class RecoveryRecord {
 const INTERVAL_MS_MIN = 250;
 const INTERVAL_CALLS_MIN = 4;
 const SLOWDOWN_MAX = 1.25;
-const TIMER_JITTER_MS = 2;
 const HEALTHY_SHARE_MIN = 0.25;

@@ -1,10 +1,12 @@
-import { formatCount, formatPairs, formatTable } from '../output/format.js';
-import { errorsText, milliseconds } from './report.js';
-import { formatRate, isBaseline, type SweepResult, type SweepStep } from './sweep.js';
+import type { ReportTable } from '../../dashboard/index.js';
+import { formatCount, formatPairs } from '../output/format.js';
+import { formatRate, milliseconds } from './figures.js';
+import type { LoadReport } from './report.js';
+import { errorsTable, eventsTable, type Pair, tableOf, tableText } from './report-text.js';
+import { isBaseline, type SweepResult, type SweepStep } from './sweep.js';
 
 /** The result of `--sweep`. `--json` prints it as it is. */
-export interface SweepReport extends SweepResult {
-  readonly method: string;
+export interface SweepReport extends SweepResult, Pick<LoadReport, 'method' | 'workers' | 'workerEvents'> {
   readonly timeoutMs: number;
   /** Of each step's measurement. */
   readonly durationMs: number;
@@ -12,18 +14,24 @@ export interface SweepReport extends SweepResult {
 
 /** The report as readable text. */
 export function formatSweep(report: SweepReport): string {
-  const { method, timeoutMs, capacity, steps, errors } = report;
-  if (steps.length === 0) return 'The sweep was stopped before its first step ended.';
-  const pairs: [string, string][] = [['method', `${method}, timeout ${formatCount(timeoutMs)} ms`]];
+  const { steps, errors, workerEvents } = report;
+  const notes = [...problemsOf(steps), ...sweepNotes(steps)].join('\n');
+  if (steps.length === 0) return notes;
+  const tables = [eventsTable(workerEvents), errorsTable(errors)].filter(({ rows }) => rows.length > 0);
+  const blocks = [formatPairs(sweepSummary(report)), tableText(stepsTable(steps)), chartText(report)];
+  return [...blocks, ...tables.map(tableText), notes].join('\n\n').trimEnd();
+}
+
+export function sweepSummary({ method, timeoutMs, capacity }: SweepReport): Pair[] {
+  const pairs: Pair[] = [['method', `${method}, timeout ${formatCount(timeoutMs)} ms`]];
   if (capacity !== undefined) pairs.push(['capacity', `${formatRate(capacity)} calls/s`]);
-  const blocks = [formatPairs(pairs), stepsText(steps), chartText(report)];
-  if (errors.length > 0) blocks.push(errorsText(errors));
-  const notes = problemsOf(steps);
-  if (steps.some(({ perSecond }) => perSecond.unsent > 0)) {
-    notes.push('Unsent calls did not reach the service: raise --concurrency, or run several load generators.');
-  }
-  if (notes.length > 0) blocks.push(notes.join('\n'));
-  return blocks.join('\n\n');
+  return pairs;
+}
+
+export function sweepNotes(steps: readonly SweepStep[]): string[] {
+  if (steps.length === 0) return ['The sweep was stopped before its first step ended.'];
+  if (steps.every(({ perSecond }) => perSecond.unsent === 0)) return [];
+  return ['Unsent calls did not reach the service: raise --concurrency, or run several load generators.'];
 }
 
 /** The reasons why a sweep has failed. Shed and timed-out calls are expected after the first step. */
@@ -43,7 +51,7 @@ export function problemsOf(steps: readonly SweepStep[]): string[] {
   return problems;
 }
 
-function stepsText(steps: readonly SweepStep[]): string {
+export function stepsTable(steps: readonly SweepStep[]): ReportTable {
   const column = (title: string, value: (step: SweepStep) => string) => ({ title, value, align: 'right' as const });
   const rate = (title: string, key: keyof SweepStep['perSecond']) =>
     column(title, (step) => formatRate(step.perSecond[key]));
@@ -51,7 +59,8 @@ function stepsText(steps: readonly SweepStep[]): string {
     steps.some((step) => step.perSecond[key] > 0) ? [rate(title, key)] : [];
   const latency = (title: string, key: 'p50' | 'p99') =>
     column(title, ({ latencyMs }) => (latencyMs === undefined ? '-' : milliseconds(latencyMs[key])));
-  return formatTable(
+  return tableOf(
+    'Steps',
     [
       ...(steps[0]?.timesCapacity === undefined ? [] : [column('LOAD', loadText)]),
       rate('OFFERED/S', 'offered'),

@@ -1,9 +1,10 @@
 import { CommandFailure } from '../failure.js';
 import type { SweepLoads } from '../input/flags.js';
 import { formatCount } from '../output/format.js';
-import { offerLoad } from './offer-load.js';
+import { formatRate } from './figures.js';
+import { measureLoad } from './measure-load.js';
 import { type ErrorCount, type Latencies, LoadRecord } from './record.js';
-import { type LoadTarget, runLoad } from './run-load.js';
+import { type LoadTarget, type RunCall, runLoad } from './run-load.js';
 import { type RecoveryPlan, StepRecord, type StepResult } from './step-record.js';
 
 export interface SweepPlan {
@@ -13,10 +14,16 @@ export interface SweepPlan {
   /** Length of each measurement, and of each observation of the recovery. */
   readonly durationMs: number;
   readonly timeoutMs: number;
+  /** Of each step. Default: long enough for the queues to fill. */
+  readonly warmupMs?: number | undefined;
+  /** See `LoadPlan`. */
+  readonly graceMs?: number | undefined;
 }
 
-export interface SweepTarget extends Omit<LoadTarget, 'record'> {
+export interface SweepTarget extends Omit<LoadTarget, 'onPhaseEnd'> {
   readonly onProgress: (text: string) => void;
+  /** Called when a step begins, with a short name of its load. */
+  readonly onStep: (load: string) => void;
 }
 
 export interface SweepResult {
@@ -39,23 +46,26 @@ export interface SweepStep extends StepResult {
  * @throws CommandFailure if no call succeeds while the capacity is measured
  */
 export async function runSweep(plan: SweepPlan, target: SweepTarget): Promise<SweepResult> {
-  const { loads, concurrency, durationMs, timeoutMs } = plan;
-  const { clock, signal, onProgress } = target;
+  const { loads, concurrency, durationMs, timeoutMs, graceMs } = plan;
+  const { call, clock, signal, onProgress } = target;
   const capacity = loads.unit === 'timesCapacity' ? await measureCapacity(plan, target) : undefined;
-  const warmupMs = Math.min(WARMUP_TIMEOUTS * timeoutMs, durationMs);
-  const failures = new LoadRecord();
-  const call = (): Promise<unknown> =>
-    target.call().catch((error: unknown) => {
-      failures.failure(error);
-      throw error;
-    });
+  const { warmupMs = Math.min(WARMUP_TIMEOUTS * timeoutMs, durationMs) } = plan;
+  const failures = new LoadRecord({ ended: signal });
   const steps: SweepStep[] = [];
   let recovery: RecoveryPlan | undefined;
   for (const [index, load] of loads.values.entries()) {
     const ratePerSecond = load * (capacity ?? 1);
     const record = new StepRecord({ ratePerSecond, warmupMs, measureMs: durationMs, timeoutMs, recovery });
     onProgress(`step ${index + 1}/${loads.values.length}: ${formatRate(ratePerSecond)} calls/s`);
-    await offerLoad(record.phases, { call, clock, signal, concurrency, onEnd: (ended) => record.add(ended) });
+    target.onStep(capacity === undefined ? `${formatRate(load)}/s` : `${load}x`);
+    const onEnd = (ended: RunCall): void => {
+      const { startMs, endMs, outcome } = ended;
+      record.add({ dueMs: startMs, endMs, outcome });
+      if (outcome !== 'successful' && outcome !== 'unsent') failures.failure(ended.error);
+      target.onEnd(ended);
+    };
+    // A call that waited for a slot would add load to the recovery.
+    await runLoad({ phases: record.phases, concurrency, skipsWhenFull: true, graceMs }, { call, clock, signal, onEnd });
     if (signal.aborted) break;
     const result = record.result();
     steps.push({ timesCapacity: capacity === undefined ? undefined : load, ...result });
@@ -69,28 +79,21 @@ export function isBaseline(step: StepResult): step is StepResult & { readonly la
   return step.latencyMs !== undefined && step.failureLatencyMs === undefined && step.perSecond.unsent === 0;
 }
 
-/** Formats calls per second: `0.25`, `39.6`, `12,000`. */
-export function formatRate(perSecond: number): string {
-  return perSecond < 100 ? String(Number(perSecond.toPrecision(3))) : formatCount(Math.round(perSecond));
-}
-
 /**
  * Doubles the callers of a closed loop until the throughput stops growing. Any fixed number would overload a small service or
  * leave a large one idle.
  */
-async function measureCapacity(plan: SweepPlan, { call, clock, signal, onProgress }: SweepTarget): Promise<number> {
+async function measureCapacity(plan: SweepPlan, target: SweepTarget): Promise<number> {
+  const { signal, onProgress } = target;
   const durationMs = PROBE_SHARE * plan.durationMs;
   let capacity = 0;
   let flatProbes = 0;
   for (let concurrency = 1; concurrency <= plan.concurrency && flatProbes < FLAT_PROBES_MAX; concurrency *= 2) {
     onProgress(`measuring the capacity: concurrency ${formatCount(concurrency)}`);
     const record = new LoadRecord();
-    const { elapsedMs } = await runLoad(
-      { concurrency, durationMs, ratePerSecond: undefined },
-      { call, record, clock, signal },
-    );
+    const probe = { concurrency, durationMs, ratePerSecond: undefined, graceMs: plan.graceMs };
+    const { perSecond: throughput } = (await measureLoad(probe, { ...target, record })).throughput;
     if (signal.aborted) break;
-    const throughput = (1_000 * record.calls) / Math.max(elapsedMs, 1);
     flatProbes = throughput > GROWTH_MIN * capacity ? 0 : flatProbes + 1;
     capacity = Math.max(capacity, throughput);
     if (capacity === 0) {
@@ -98,7 +101,7 @@ async function measureCapacity(plan: SweepPlan, { call, clock, signal, onProgres
       throw new CommandFailure(`cannot measure the capacity, because no call succeeded: ${cause}`);
     }
     // Twice as many callers would miss the timeout, and leave a backlog for the first step.
-    if (flatProbes > 0 && 2 * record.percentileMs(50) > plan.timeoutMs) break;
+    if (flatProbes > 0 && 2 * record.successes.percentileMs(50) > plan.timeoutMs) break;
   }
   return capacity;
 }

@@ -3,8 +3,8 @@ import type { LoadClock } from '../../../../src/cli/load/run-load.js';
 /** Virtual time: `run` advances it from one wake-up to the next until `work` has settled. */
 export class FakeLoadClock implements LoadClock {
   private now = 0;
-  private order = 0;
-  private sleepers: { readonly atMs: number; readonly order: number; readonly wake: () => void }[] = [];
+  /** The next to wake is last. */
+  private readonly sleepers: { readonly atMs: number; readonly wake: () => void }[] = [];
 
   nowMs(): number {
     return this.now;
@@ -12,9 +12,9 @@ export class FakeLoadClock implements LoadClock {
 
   sleep(durationMs: number, signal?: AbortSignal): Promise<void> {
     if (signal?.aborted === true) return Promise.resolve();
-    return new Promise((resolve) => {
-      this.order += 1;
-      this.sleepers.push({ atMs: this.now + durationMs, order: this.order, wake: resolve });
+    return new Promise((wake) => {
+      const atMs = this.now + durationMs;
+      this.sleepers.splice(this.sleepers.findLastIndex((other) => other.atMs > atMs) + 1, 0, { atMs, wake });
     });
   }
 
@@ -28,8 +28,7 @@ export class FakeLoadClock implements LoadClock {
       // After one event-loop iteration, everything that the last step triggered has happened.
       await new Promise((resolve) => setImmediate(resolve));
       if (settled) return await work;
-      this.sleepers.sort((a, b) => a.atMs - b.atMs || a.order - b.order);
-      const next = this.sleepers.shift();
+      const next = this.sleepers.pop();
       if (next === undefined) throw new Error(`nothing can happen any more at ${this.now} ms`);
       this.now = Math.max(this.now, next.atMs);
       next.wake();

@@ -1,80 +1,141 @@
 import { expect } from 'chai';
-import { LoadRecord, WorkerCalls } from '../../../../src/cli/load/record.js';
-import { createReport, formatReport, LoadProgress, milliseconds } from '../../../../src/cli/load/report.js';
+import { milliseconds } from '../../../../src/cli/load/figures.js';
+import { LoadProgress } from '../../../../src/cli/load/progress.js';
+import { LoadRecord } from '../../../../src/cli/load/record.js';
+import { formatReport } from '../../../../src/cli/load/report-text.js';
+import { thresholdList } from '../../../../src/cli/load/thresholds.js';
+import { Timeline } from '../../../../src/cli/load/timeline.js';
+import { WorkerLog } from '../../../../src/cli/load/worker-log.js';
 import { RpcError } from '../../../../src/index.js';
+import { hasSlots, simulate } from './simulate.js';
 
-function exampleReport(failures: number) {
-  const record = new LoadRecord();
-  for (let ms = 1; ms <= 100; ms += 1) record.success(ms);
-  for (let i = 0; i < failures; i += 1) record.failure(RpcError.of('DEADLINE', 'took too long'));
-  const workers = new WorkerCalls();
-  workers.update([
-    { id: 'w10', calls: 25 },
-    { id: 'w2', calls: 75 },
-  ]);
-  return createReport({
-    method: 'echo.echo',
-    payloadBytes: 64,
-    plan: { concurrency: 8, durationMs: 2_000, ratePerSecond: undefined },
-    outcome: { elapsedMs: 2_000, unsent: 0 },
-    record,
-    retries: 3,
-    rescues: 2,
-    workers,
-  });
+/** 100 calls that take 1 to 100 ms, and then the failures. */
+function exampleReport(failures: number, thresholds?: string) {
+  const plan = { ratePerSecond: 10, durationMs: 10_000 + 100 * failures };
+  return simulate(
+    plan,
+    (call, clock) => (call <= 100 ? clock.sleep(call) : Promise.reject(RpcError.of('DEADLINE', 'took\ntoo long'))),
+    thresholds,
+  );
 }
 
 describe('the report of a load test', () => {
-  it('has throughput, percentiles, calls per worker, errors and retries', () => {
-    const report = exampleReport(2);
-    expect(report).to.include({ calls: 100, failed: 2, retries: 3, rescues: 2, throughput: 50 });
-    expect(report.durationMs).to.equal(2_000);
-    expect(report.latencyMs.p50).to.be.closeTo(50, 0.1);
-    expect(report.latencyMs.p99).to.be.closeTo(99, 0.1);
-    expect(report.latencyMs.max).to.be.closeTo(100, 0.1);
-    expect(report.workers).to.deep.equal({ w2: 75, w10: 25 });
+  it('has throughput, percentiles, errors and retries', async () => {
+    const report = await exampleReport(25);
+    expect(report).to.include({ calls: 100, failed: 25, retries: 3, rescues: 2, throughput: 8, durationMs: 12_500 });
+    const expected = { mean: 50.5, p50: 50, p90: 90, p95: 95, p99: 99, p999: 100, max: 100 };
+    for (const [name, value] of Object.entries(report.latencyMs)) {
+      expect(value, name).to.be.closeTo(expected[name as keyof typeof expected], 0.1);
+    }
     expect(report.errors).to.deep.equal([
-      { code: 'DEADLINE_EXCEEDED', reason: 'DEADLINE', count: 2, message: 'took too long' },
+      { code: 'DEADLINE_EXCEEDED', reason: 'DEADLINE', count: 25, message: 'took\ntoo long' },
     ]);
   });
 
-  it('is readable', () => {
-    const text = formatReport(exampleReport(0));
-    expect(text).to.match(/^method +echo\.echo, 64 bytes, 8 callers$/m);
+  it('is readable', async () => {
+    const text = formatReport({ ...(await exampleReport(0)), workers: { w2: 75, w10: 25 } });
+    expect(text).to.match(/^method +a\.b, 64 bytes, 10 calls\/s due$/m);
     expect(text).to.match(/^calls +100 answered, 0 failed, 3 retries, 2 also sent to another worker$/m);
     expect(text).to.match(/^p99\.9 +100 ms$/m);
     expect(text).to.match(/^w2 +75 +75\.0 %$/m);
     expect(text).to.not.include('ERROR');
-    expect(formatReport(exampleReport(1))).to.match(/^DEADLINE_EXCEEDED \(DEADLINE\) +1 +took too long$/m);
+    expect(text).to.match(/\nPASSED$/);
+    expect(formatReport(await exampleReport(1))).to.match(/^DEADLINE_EXCEEDED \(DEADLINE\) +1 +took\\ntoo long$/m);
   });
 
-  it('is all zeros, not NaN, when nothing was answered', () => {
-    const report = createReport({
-      method: 'a.b',
-      payloadBytes: undefined,
-      plan: { concurrency: 1, durationMs: 1, ratePerSecond: 5 },
-      outcome: { elapsedMs: 0, unsent: 7 },
-      record: new LoadRecord(),
-      retries: 0,
-      rescues: 0,
-      workers: new WorkerCalls(),
-    });
-    expect(report.latencyMs).to.deep.equal({ p50: 0, p90: 0, p99: 0, p999: 0, max: 0 });
-    expect(report.throughput).to.equal(0);
-    expect(formatReport(report)).to.include('7 due but not sent');
+  it('is all zeros, not NaN, when nothing was answered', async () => {
+    const report = await simulate({ ratePerSecond: 1 }, () => Promise.reject(new Error('x')), 'errors<=100%');
+    expect(Object.values(report.latencyMs)).to.deep.equal([0, 0, 0, 0, 0, 0, 0]);
+    expect(report).to.include({ throughput: 0, verdict: 'failed' });
+    expect(report.problems.join()).to.include('Nothing was measured');
   });
 });
 
-describe('calls per worker', () => {
-  it('continue from their previous count when a client counts a restarted worker from zero', () => {
-    const calls = new WorkerCalls();
-    calls.start([{ id: 'w1', calls: 1 }]);
-    calls.update([{ id: 'w1', calls: 11 }]);
-    calls.update([]);
-    calls.update([{ id: 'w1', calls: 5 }]);
-    calls.update([{ id: 'w1', calls: 2 }]);
-    calls.update([{ id: 'w1', calls: 4 }]);
-    expect(calls.counts()).to.deep.equal([['w1', 10 + 5 + 2 + 2]]);
+describe('the verdict of a load test', () => {
+  const saturated = (thresholds?: string) =>
+    simulate({ ratePerSecond: 100, durationMs: 6_000, concurrency: 16 }, hasSlots(1, 60), thresholds);
+
+  it('is incomplete if calls were never sent, unless a threshold decides', async () => {
+    const report = await saturated();
+    expect(report.verdict).to.equal('incomplete');
+    expect(formatReport(report)).to.match(/^INCOMPLETE: 48\d of 600 calls \(80\.\d %\) were never sent/m);
+    expect(formatReport(report)).to.not.include('PASSED');
+    expect((await saturated('unsent=0')).verdict).to.equal('failed');
+    expect((await saturated('unsent<90%')).verdict).to.equal('passed');
+  });
+
+  it('allows failed calls only up to a threshold on errors', async () => {
+    const verdicts: string[] = [];
+    for (const limit of ['p50<1s', 'errors<=25', 'errors<25', 'errors <= 20 %', 'errors<19.9%']) {
+      verdicts.push((await exampleReport(25, limit)).verdict);
+    }
+    expect(verdicts).to.deep.equal(['failed', 'passed', 'failed', 'passed', 'failed']);
+  });
+
+  it('compares each threshold with its figure', async () => {
+    const met = 'p75<76ms,p75>74,p99.9>0.099s,p999<101ms,mean<51ms,max<1s,rate>=10/s,rate==10,errors=0';
+    const missed = 'p75<74ms,mean>51,max<99ms,rate>10,errors>0,first.p50<1h,c.d:p50<1h';
+    expect((await exampleReport(0, met)).problems).to.deep.equal([]);
+    const { thresholds, problems } = await exampleReport(0, missed);
+    expect(thresholds.filter(({ passed }) => passed)).to.deep.equal([]);
+    expect(problems[0]).to.equal('The threshold p75<74ms is not met: 75 ms.');
+    expect(problems.at(-1)).to.include('the script did not call c.d');
+  });
+
+  it('rejects a malformed threshold, and shows the allowed forms', () => {
+    const texts = ['', 'rate', 'p99<', 'p0<1', 'p101<1', 'p99<5%', 'p99<-1', 'rate>1%', 'errors<1s', 'x<1', 'p99<1,'];
+    for (const text of [...texts, 'first.rate>1', 'a.b:unsent=0', 'p9.9.9<1', 'constructor<1']) {
+      expect(() => thresholdList(text), text).to.throw("'p99<200ms'");
+    }
+  });
+});
+
+describe('the log of workers', () => {
+  const worker = (id: string, instance: string, calls = 0) => ({
+    record: { id, instance },
+    calls,
+    standing: { responds: true, isDraining: false, presence: 'running' },
+  });
+
+  it('counts each attempt once, also those of a worker that has just left or was briefly not listed', () => {
+    const [first, second, other] = [worker('w10', 'a', 1), worker('w10', 'b'), worker('w2', 'a')];
+    const log = new WorkerLog([first, other]);
+    [first.calls, other.calls, second.calls] = [11, 20, 5];
+    log.update([second], 100);
+    other.calls = 23;
+    log.update([second, other], 200);
+    expect(log.counts()).to.deep.equal([
+      ['w2', 23],
+      ['w10', 15],
+    ]);
+  });
+
+  it('notes when a worker stops responding, recovers, restarts and drains', () => {
+    const [first, second] = [worker('w1', 'a'), worker('w1', 'b')];
+    const log = new WorkerLog([first]);
+    for (const [atMs, responds] of [true, false, false, true].entries()) {
+      first.standing.responds = responds;
+      log.update([first], atMs);
+    }
+    log.update([second], 4);
+    second.standing.isDraining = true;
+    log.update([second], 5);
+    log.update([], 6);
+    const events = log.events.map(({ atMs, event }) => `${atMs} ${event}`);
+    expect(events).to.deep.equal(['1 stopped responding', '3 recovered', '4 left', '4 joined', '5 left']);
+  });
+});
+
+describe('the timeline of a load test', () => {
+  it('has a bounded number of intervals after a day, and loses no call', () => {
+    const timeline = new Timeline();
+    for (let second = 0; second < 86_400; second += 10)
+      timeline.at(second * 1_000).successes.add(second < 43_200 ? 1 : 100);
+    const { intervals, intervalMs } = timeline;
+    expect(intervals.length).to.be.within(200, 400);
+    expect(intervals.reduce((sum, { successes }) => sum + successes.count, 0)).to.equal(8_640);
+    const firstSlow = intervals.findIndex(({ successes }) => successes.percentileMs(100) > 50);
+    expect(firstSlow).to.equal(Math.floor(43_200_000 / intervalMs));
   });
 });
 
@@ -83,11 +144,11 @@ describe('progress', () => {
     let text = '';
     const record = new LoadRecord();
     const output = { isTTY, columns: 60, write: (more: string) => (text += more) };
-    const progress = new LoadProgress(output, record, 10_000);
+    const progress = new LoadProgress(output, { durationMs: 10_000 });
     for (let i = 0; i < 2_000; i += 1) record.success(2);
-    progress.show(1_000);
+    progress.show(1_000, record, 0);
     record.failure(new Error('x'));
-    progress.show(2_000);
+    progress.show(2_000, record, 0);
     progress.end();
     return text;
   }
@@ -115,6 +176,6 @@ describe('the record of a load test', () => {
   it('keeps the latency of a job that takes hours', () => {
     const record = new LoadRecord();
     record.success(7_200_000);
-    expect(record.latencies().max).to.be.closeTo(7_200_000, 7_200);
+    expect(record.successes.latencies().max).to.be.closeTo(7_200_000, 7_200);
   });
 });

@@ -19,8 +19,14 @@ async function sweep(loads: string, { sheds = true, workMs = 50, concurrency = 1
     await clock.sleep(Math.min(latencyMs, plan.timeoutMs));
     if (latencyMs > plan.timeoutMs) throw RpcError.of('DEADLINE', 'too late');
   };
-  const result = await clock.run(runSweep(plan, { call, clock, signal: stop.signal, onProgress: () => undefined }));
-  return { text: formatSweep({ method: 'a.b', ...plan, ...result }), problems: problemsOf(result.steps), ...result };
+  const ignore = () => undefined;
+  const target = { call, clock, signal: stop.signal, onProgress: ignore, onStep: ignore, onEnd: ignore };
+  const result = await clock.run(runSweep(plan, target));
+  return {
+    text: formatSweep({ method: 'a.b', workers: {}, workerEvents: [], ...plan, ...result }),
+    problems: problemsOf(result.steps),
+    ...result,
+  };
 }
 
 describe('a load sweep', () => {

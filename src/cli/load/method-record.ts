@@ -1,0 +1,174 @@
+import { setMaxListeners } from 'node:events';
+import { onAbort } from '../../base/index.js';
+import { encodeMessage } from '../../rpc/index.js';
+import { LatencyHistogram, LoadRecord } from './record.js';
+import type { TestPeriod } from './test-period.js';
+
+/** Measures the calls of one method, and the messages of its streams. */
+export class MethodRecord {
+  readonly record: LoadRecord;
+  /** `undefined` unless the method streams. */
+  stream: StreamRecord | undefined;
+  private readonly period: TestPeriod;
+
+  constructor(period: TestPeriod) {
+    this.period = period;
+    this.record = new LoadRecord({ ended: period.ended });
+  }
+
+  /** Measures a call that has one reply. */
+  async reply<Reply>(call: () => Promise<Reply>): Promise<Reply> {
+    const { period, record } = this;
+    if (!period.isMeasuring) return await call();
+    const startMs = period.nowMs();
+    try {
+      const reply = await call();
+      record.success(period.nowMs() - startMs);
+      return reply;
+    } catch (error) {
+      record.failure(error);
+      throw error;
+    }
+  }
+
+  /**
+   * Begins to measure a streaming call.
+   *
+   * @param waitedMs see `LoadTarget`
+   */
+  openStream(waitedMs: number, timeoutMs: number | undefined): MeasuredStream {
+    this.stream ??= new StreamRecord(this.period, timeoutMs);
+    return new MeasuredStream(this.period, this.record, this.stream, waitedMs);
+  }
+}
+
+/** Messages in one direction. */
+export class Flow {
+  messages = 0;
+  bytes = 0;
+
+  add(messages: number, bytes: number): void {
+    this.messages += messages;
+    this.bytes += bytes;
+  }
+}
+
+export type Direction = 'sent' | 'received';
+type Flows = Readonly<Record<Direction, Flow>>;
+
+/** The figures of all streams of one method. */
+export class StreamRecord {
+  readonly firstMessages = new LatencyHistogram();
+  readonly gaps = new LatencyHistogram();
+  /** All messages after the warm-up. */
+  readonly total = newFlows();
+  /** Those of them that were sent or received before the load ended. */
+  readonly duringLoad = newFlows();
+  /** The messages of the calls that are counted as successful. */
+  readonly ofSuccesses = newFlows();
+  /** Streams that were stopped before their first reply. */
+  silent = 0;
+  /** The duration of the longest stream that has ended without an error, even during the warm-up. */
+  longestMs: number | undefined;
+  private readonly stopping = new AbortController();
+
+  /** @param timeoutMs that of each stream, if they have one */
+  constructor(period: TestPeriod, timeoutMs: number | undefined) {
+    setMaxListeners(0, this.stopped);
+    const stop = (): void => this.stopping.abort();
+    // If no stream has ended yet, they are taken to be endless. Otherwise they get time to finish, or only the short
+    // ones would be measured.
+    const stopLater = (): void => {
+      const { longestMs } = this;
+      if (longestMs === undefined || period.interrupted.aborted) stop();
+      else setTimeout(stop, timeoutMs ?? Math.max(GRACE_MS_MIN, 2 * longestMs)).unref();
+    };
+    if (period.ended.aborted) setTimeout(stopLater, timeoutMs ?? GRACE_MS_MIN).unref();
+    else onAbort(period.ended, stopLater);
+    onAbort(period.interrupted, () => period.ended.aborted && stop());
+  }
+
+  /** Aborted when the streams of replies must end. */
+  get stopped(): AbortSignal {
+    return this.stopping.signal;
+  }
+}
+
+/** One streaming call. */
+export class MeasuredStream {
+  readonly stream: StreamRecord;
+  private readonly period: TestPeriod;
+  private readonly record: LoadRecord;
+  private readonly isMeasured: boolean;
+  private readonly startMs: number;
+  private readonly own = newFlows();
+  private lastMessageMs: number | undefined;
+  /** Messages that existed before the call. They count when it ends, because only then are they known to be sent. */
+  private listed: Iterable<unknown> = [];
+
+  constructor(period: TestPeriod, record: LoadRecord, stream: StreamRecord, waitedMs: number) {
+    this.period = period;
+    this.record = record;
+    this.stream = stream;
+    this.isMeasured = period.isMeasuring;
+    this.startMs = period.nowMs() - waitedMs;
+  }
+
+  sendList(messages: Iterable<unknown>): void {
+    this.listed = [...messages];
+  }
+
+  send(message: unknown): void {
+    this.count('sent', message);
+  }
+
+  receive(message: unknown): void {
+    const { period, stream, lastMessageMs } = this;
+    const nowMs = period.nowMs();
+    if (lastMessageMs === undefined) {
+      if (this.isMeasured) stream.firstMessages.add(nowMs - this.startMs);
+    } else if (period.isMeasuring) stream.gaps.add(nowMs - lastMessageMs);
+    this.lastMessageMs = nowMs;
+    if (period.timeline !== undefined) period.timeline.at(nowMs).messages += 1;
+    this.count('received', message);
+  }
+
+  succeed(): void {
+    const { stream, own } = this;
+    const latencyMs = this.period.nowMs() - this.startMs;
+    stream.longestMs = Math.max(stream.longestMs ?? 0, latencyMs);
+    for (const message of this.listed) this.send(message);
+    if (!this.isMeasured) return;
+    this.record.success(latencyMs);
+    stream.ofSuccesses.sent.add(own.sent.messages, own.sent.bytes);
+    stream.ofSuccesses.received.add(own.received.messages, own.received.bytes);
+  }
+
+  fail(error: unknown): void {
+    if (!this.isMeasured) return;
+    this.record.failure(error);
+    if (this.stream.stopped.aborted && this.lastMessageMs === undefined) this.stream.silent += 1;
+  }
+
+  private count(direction: Direction, message: unknown): void {
+    const { period, stream } = this;
+    if (!period.isMeasuring) return;
+    const bytes = sizeOf(message);
+    this.own[direction].add(1, bytes);
+    stream.total[direction].add(1, bytes);
+    if (!period.ended.aborted) stream.duringLoad[direction].add(1, bytes);
+  }
+}
+
+function newFlows(): Flows {
+  return { sent: new Flow(), received: new Flow() };
+}
+
+/** The length of binary data or of text in UTF-8. Other values count as MessagePack. */
+function sizeOf(message: unknown): number {
+  if (typeof message === 'string' || message instanceof Uint8Array) return Buffer.byteLength(message);
+  const { start, end } = encodeMessage(message);
+  return end - start;
+}
+
+const GRACE_MS_MIN = 1_000;

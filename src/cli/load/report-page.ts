@@ -1,0 +1,150 @@
+/** The contents of the page that `--report` writes. */
+import type { ReportChart, ReportPage } from '../../dashboard/index.js';
+import type { LatencyHistogram } from './record.js';
+import type { LoadReport, ReportParts } from './report.js';
+import { errorsTable, eventsTable, summaryOf, tablesOf, workersTable } from './report-text.js';
+import { problemsOf, type SweepReport, stepsTable, sweepNotes, sweepSummary } from './sweep-report.js';
+import type { Interval, Timeline } from './timeline.js';
+import { unitOf, type Verdict, verdictWord } from './verdict.js';
+import { ID_ORDER, type WorkerEvent } from './worker-log.js';
+
+/** The timeline of a test that has ended after `elapsedMs`. */
+export interface Course {
+  readonly timeline: Timeline;
+  readonly elapsedMs: number;
+}
+
+export function testPage(report: LoadReport & Verdict, parts: ReportParts, course: Course): ReportPage {
+  const { method, verdict, problems, notes } = report;
+  const histograms: [string, LatencyHistogram | undefined][] =
+    report.kind === 'script'
+      ? [...parts.methods].map(([name, { record }]) => [name, record.successes])
+      : [
+          ['first message', parts.methods.get(method)?.stream?.firstMessages],
+          ['gap between messages', parts.methods.get(method)?.stream?.gaps],
+        ];
+  const percentiles = percentileChart([[unitOf(report), parts.record.successes], ...histograms]);
+  return {
+    title: method,
+    verdict,
+    problems,
+    notes,
+    summary: summaryOf(report),
+    charts: [...timeCharts(unitOf(report), course, report.workerEvents), percentiles].filter(hasValues),
+    tables: tablesOf(report),
+  };
+}
+
+export function sweepPage(report: SweepReport, course: Course): ReportPage {
+  const { steps } = report;
+  const x = { unit: 'offered', values: steps.map(({ perSecond }) => perSecond.offered) } as const;
+  const rates: ReportChart = {
+    title: 'Outcomes by offered load',
+    x,
+    unit: 'perSecond',
+    series: (['successful', 'shed', 'timedOut', 'failed', 'unsent'] as const)
+      .map((key) => ({
+        label: key === 'timedOut' ? 'timed out' : key,
+        values: steps.map(({ perSecond }) => perSecond[key]),
+      }))
+      .filter(({ values }, at) => at === 0 || values.some((value) => value > 0)),
+  };
+  const latencies: ReportChart = {
+    title: 'Latency by offered load',
+    x,
+    unit: 'ms',
+    series: (['p50', 'p99'] as const).map((key) => ({
+      label: key,
+      values: steps.map(({ latencyMs }) => latencyMs?.[key] ?? null),
+    })),
+  };
+  const problems = problemsOf(steps);
+  const tables = [
+    stepsTable(steps),
+    workersTable(report.workers),
+    eventsTable(report.workerEvents),
+    errorsTable(report.errors),
+  ];
+  return {
+    title: report.method,
+    verdict: verdictWord(problems.length > 0, steps.length === 0),
+    problems,
+    notes: sweepNotes(steps),
+    summary: sweepSummary(report),
+    charts: [rates, latencies, ...timeCharts('calls', course, report.workerEvents)].filter(hasValues),
+    tables: tables.filter(({ rows }) => rows.length > 0),
+  };
+}
+
+function timeCharts(unit: string, { timeline, elapsedMs }: Course, events: readonly WorkerEvent[]): ReportChart[] {
+  timeline.end(elapsedMs);
+  const { intervalMs } = timeline;
+  // The last interval is not complete. If it is much shorter than the others, its rate is noise.
+  const intervals = timeline.intervals.filter((_, at) => at === 0 || elapsedMs - at * intervalMs >= intervalMs / 2);
+  const lengthMs = (at: number): number => Math.min(intervalMs, elapsedMs - at * intervalMs);
+  const changes = events.map(({ atMs, worker, event }) => ({ atMs, label: `${worker} ${event}` }));
+  const common = {
+    x: { unit: 'seconds', values: intervals.map((_, at) => (at * intervalMs + lengthMs(at) / 2) / 1_000) },
+    marks: [...timeline.marks, ...changes].map(({ atMs, label }) => ({ at: atMs / 1_000, label })),
+  } as const;
+  const rate = (label: string, count: (interval: Interval) => number) => ({
+    label,
+    values: intervals.map((interval, at) => (1_000 * count(interval)) / lengthMs(at)),
+  });
+  const latency = (label: string, percentile: number) => ({
+    label,
+    values: intervals.map(({ successes }) => (successes.count === 0 ? null : successes.percentileMs(percentile))),
+  });
+  const outcomes = [rate('successful', ({ successes }) => successes.count), rate('failed', ({ failed }) => failed)];
+  const latencies = [latency('p50', 50), latency('p99', 99), latency('max', 100)];
+  return [
+    { title: `Rate of ${unit}`, unit: 'perSecond', series: outcomes, ...common },
+    { title: `Latency of ${unit}`, unit: 'ms', series: latencies, ...common },
+    {
+      title: 'Messages received',
+      unit: 'perSecond',
+      series: [rate('messages', ({ messages }) => messages)],
+      ...common,
+    },
+    { title: 'Share of each worker', unit: 'share', series: workerShares(intervals, events), ...common },
+  ];
+}
+
+/** In a large cluster, the chart has the workers that have changed, and then the busiest. */
+function workerShares(intervals: readonly Interval[], events: readonly WorkerEvent[]): ReportChart['series'] {
+  const sum = (counts: Iterable<number>): number => [...counts].reduce((total, count) => total + count, 0);
+  const changed = new Set(events.map(({ worker }) => worker));
+  const totals = intervals.map(({ workers }) => sum(workers.values()));
+  return [...new Set(intervals.flatMap(({ workers }) => [...workers.keys()]))]
+    .map((id) => ({ id, counts: intervals.map(({ workers }) => workers.get(id) ?? 0) }))
+    .sort((a, b) => Number(changed.has(b.id)) - Number(changed.has(a.id)) || sum(b.counts) - sum(a.counts))
+    .slice(0, SERIES_MAX)
+    .sort((a, b) => ID_ORDER.compare(a.id, b.id))
+    .map(({ id, counts }) => ({
+      label: id,
+      values: counts.map((count, at) => (totals[at] ? count / totals[at] : null)),
+    }));
+}
+
+/** The horizontal axis counts the nines of the percentile, as far as the number of samples supports them. */
+function percentileChart(all: readonly (readonly [string, LatencyHistogram | undefined])[]): ReportChart {
+  const measured = all.flatMap(([label, histogram]) => (histogram?.count ? [{ label, histogram }] : []));
+  const ninesMax = Math.ceil(Math.log10(Math.max(10, ...measured.map(({ histogram }) => histogram.count))));
+  const nines = Array.from({ length: POINTS_PER_NINE * ninesMax + 1 }, (_, at) => at / POINTS_PER_NINE);
+  return {
+    title: 'Latency by percentile',
+    x: { unit: 'nines', values: nines },
+    unit: 'ms',
+    series: measured.slice(0, SERIES_MAX).map(({ label, histogram }) => ({
+      label,
+      values: nines.map((count) => histogram.percentileMs(100 - 100 / 10 ** count)),
+    })),
+  };
+}
+
+function hasValues({ series }: ReportChart): boolean {
+  return series.some(({ values }) => values.some((value) => value !== null && value > 0));
+}
+
+const SERIES_MAX = 16;
+const POINTS_PER_NINE = 20;

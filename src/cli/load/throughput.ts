@@ -1,0 +1,67 @@
+import type { RunCall } from './run-load.js';
+
+/**
+ * Measures the successful calls per second. Dividing all of them by the length of the load would credit an overloaded
+ * service with its backlog, and dividing by the time until the last reply would let one slow call decide. So the result
+ * is the highest average from the end of the warm-up to any reply, over a period that is at least as long as the load.
+ */
+export class Throughput {
+  perSecond = 0;
+  /** The period over which {@link perSecond} is the average. */
+  periodMs = 0;
+  private readonly warmupMs: number;
+  private readonly ratePerSecond: number | undefined;
+  private loadMs: number | undefined;
+  private ended = 0;
+  private successes = 0;
+  private firstSuccessMs: number | undefined;
+  private lastSuccessMs = 0;
+  /** The start of the period. It precedes the end of the warm-up by as much as the work of its first reply does. */
+  private fromMs = 0;
+
+  /** @param ratePerSecond that of an open loop */
+  constructor(warmupMs: number, ratePerSecond: number | undefined) {
+    this.warmupMs = warmupMs;
+    this.ratePerSecond = ratePerSecond;
+  }
+
+  /** Takes the calls in the order in which they end, including those of the warm-up. */
+  add({ startMs, endMs, outcome }: RunCall): void {
+    this.ended += 1;
+    if (outcome !== 'successful') return;
+    this.firstSuccessMs ??= endMs;
+    if (endMs >= this.warmupMs) {
+      if (this.successes === 0) this.fromMs = Math.min(this.warmupMs, Math.max(this.lastSuccessMs, startMs));
+      this.successes += 1;
+    }
+    this.lastSuccessMs = endMs;
+    if (this.loadMs !== undefined) this.update(this.loadMs);
+  }
+
+  /** Sets the length of the load after the warm-up, as soon as that is known. Only the first call has an effect. */
+  setLoad(loadMs: number): void {
+    if (this.loadMs !== undefined) return;
+    this.loadMs = loadMs;
+    this.update(loadMs);
+  }
+
+  private update(loadMs: number): void {
+    const periodMs = Math.max(loadMs, this.lastSuccessMs - this.fromMs - this.rampMs(loadMs), Number.MIN_VALUE);
+    const perSecond = (1_000 * this.successes) / periodMs;
+    if (perSecond <= this.perSecond && this.periodMs > 0) return;
+    this.perSecond = perSecond;
+    this.periodMs = periodMs;
+  }
+
+  /**
+   * In an open loop, the replies of a service that keeps up span the load, but begin one latency later. That time is not
+   * part of the period. An overloaded service works at its full rate from the start, so the time is deducted only in
+   * proportion to the calls that have ended.
+   */
+  private rampMs(loadMs: number): number {
+    const { ratePerSecond, warmupMs, firstSuccessMs = 0 } = this;
+    if (ratePerSecond === undefined || firstSuccessMs <= warmupMs) return 0;
+    const due = (ratePerSecond * (warmupMs + loadMs)) / 1_000;
+    return (firstSuccessMs - this.fromMs) * Math.min(1, this.ended / due);
+  }
+}
