@@ -1,4 +1,5 @@
 /** The load generator. Every kind of test, each step of a sweep and the `overload` benchmark run on it. */
+import { performance } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
 import { RpcError } from '../../base/index.js';
 import { type LoadPhase, Schedule } from './schedule.js';
@@ -18,7 +19,11 @@ export interface LoadPlan {
 }
 
 export interface LoadTarget {
-  /** @param waitedMs the part of the call's latency that has passed before it is sent */
+  /**
+   * Must not throw synchronously.
+   *
+   * @param waitedMs the part of the call's latency that has passed before it is sent
+   */
   readonly call: (waitedMs: number) => Promise<unknown>;
   readonly clock: LoadClock;
   /** Ends the load early when it is aborted. */
@@ -59,13 +64,13 @@ export async function runLoad(plan: LoadPlan, target: LoadTarget): Promise<numbe
   return await new LoadRun(plan, target).run();
 }
 
-type RunningCall = { -readonly [Key in keyof RunCall]: RunCall[Key] };
-
 class LoadRun {
   private readonly plan: LoadPlan;
   private readonly target: LoadTarget;
   private readonly originMs: number;
-  private readonly running = new Set<RunningCall>();
+  private inFlight = 0;
+  /** Functions that fail the calls in flight, if the plan has a grace period. */
+  private readonly abandonable = new Set<(error: unknown) => void>();
   private schedule: Schedule | undefined;
   /** Until then, a call that succeeds passes its slot to the next due call. Otherwise the slot is free until the next tick. */
   private handOverUntilMs = 0;
@@ -86,7 +91,7 @@ class LoadRun {
       this.target.onPhaseEnd?.({ index, endMs, due: schedule.taken + unsent, unsent });
       startMs += phase.durationMs;
     }
-    if (this.running.size > 0) await this.waitForCalls();
+    if (this.inFlight > 0) await this.waitForCalls();
     return this.nowMs();
   }
 
@@ -97,7 +102,7 @@ class LoadRun {
     while (!signal.aborted) {
       const nowMs = this.nowMs();
       this.tick(schedule, nowMs);
-      if (nowMs >= schedule.endMs || (schedule.isComplete && this.running.size === 0)) break;
+      if (nowMs >= schedule.endMs || (schedule.isComplete && this.inFlight === 0)) break;
       const waitMs = Math.ceil(schedule.nextEventMs - this.nowMs());
       await clock.sleep(Math.min(Math.max(waitMs, TICK_MS_MIN), TICK_MS_MAX), signal);
     }
@@ -108,47 +113,47 @@ class LoadRun {
   private tick(schedule: Schedule, nowMs: number): void {
     const { concurrency, skipsWhenFull = false } = this.plan;
     this.handOverUntilMs = 0;
-    while (skipsWhenFull || this.running.size < concurrency) {
+    while (skipsWhenFull || this.inFlight < concurrency) {
       const dueMs = schedule.take(nowMs);
       if (dueMs === undefined) return;
-      if (this.running.size < concurrency) this.send(dueMs, this.nowMs(), schedule);
+      if (this.inFlight < concurrency) void this.occupySlot(dueMs, schedule);
       else this.target.onEnd({ dueMs, startMs: dueMs, endMs: nowMs, outcome: 'unsent', error: undefined });
     }
     // Without a limit, a script that does no I/O would block the event loop.
     this.handOverUntilMs = nowMs + HAND_OVER_MS_MAX;
   }
 
-  private send(dueMs: number, nowMs: number, { isOpenLoop }: Schedule): void {
-    // The resolution of timers must not be added to the latency of a fast service.
-    const startMs = isOpenLoop && nowMs - dueMs > TIMER_JITTER_MS ? dueMs : nowMs;
-    const call: RunningCall = { dueMs, startMs, endMs: startMs, outcome: 'successful', error: undefined };
-    this.running.add(call);
-    this.target.call(nowMs - startMs).then(
-      () => this.succeed(call),
-      (error: unknown) => this.fail(call, error),
-    );
+  /** Sends a call, and then further due calls while they succeed. */
+  private async occupySlot(firstDueMs: number, { isOpenLoop }: Schedule): Promise<void> {
+    const { call, onEnd } = this.target;
+    let nowMs = this.nowMs();
+    this.inFlight += 1;
+    for (let dueMs: number | undefined = firstDueMs; dueMs !== undefined; dueMs = this.takeNext(nowMs)) {
+      // The resolution of timers must not be added to the latency of a fast service.
+      const startMs = isOpenLoop && nowMs - dueMs > TIMER_JITTER_MS ? dueMs : nowMs;
+      try {
+        const reply = call(nowMs - startMs);
+        await (this.plan.graceMs === undefined ? reply : this.makeAbandonable(reply));
+      } catch (error) {
+        onEnd({ dueMs, startMs, endMs: this.nowMs(), outcome: outcomeOf(error), error });
+        break;
+      }
+      nowMs = this.nowMs();
+      onEnd({ dueMs, startMs, endMs: nowMs, outcome: 'successful', error: undefined });
+    }
+    this.inFlight -= 1;
+    if (this.inFlight === 0) this.onIdle?.();
   }
 
-  private succeed(call: RunningCall): void {
-    this.end(call);
-    const { schedule } = this;
-    if (schedule === undefined || call.endMs >= this.handOverUntilMs || this.target.signal.aborted) return;
-    const dueMs = schedule.take(call.endMs);
-    if (dueMs !== undefined) this.send(dueMs, call.endMs, schedule);
+  private takeNext(nowMs: number): number | undefined {
+    return nowMs < this.handOverUntilMs && !this.target.signal.aborted ? this.schedule?.take(nowMs) : undefined;
   }
 
-  private fail(call: RunningCall, error: unknown): void {
-    call.outcome = outcomeOf(error);
-    call.error = error;
-    this.end(call);
-  }
-
-  private end(call: RunningCall): void {
-    // An abandoned call has been reported already.
-    if (!this.running.delete(call)) return;
-    call.endMs = this.nowMs();
-    this.target.onEnd(call);
-    if (this.running.size === 0) this.onIdle?.();
+  private makeAbandonable(reply: Promise<unknown>): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      this.abandonable.add(reject);
+      void reply.then(resolve, reject).then(() => this.abandonable.delete(reject));
+    });
   }
 
   private async waitForCalls(): Promise<void> {
@@ -157,14 +162,16 @@ class LoadRun {
     const idle = new Promise<void>((resolve) => {
       this.onIdle = resolve;
     });
-    await (graceMs === undefined ? idle : Promise.race([idle, clock.sleep(graceMs, signal)]));
+    if (graceMs === undefined) return await idle;
+    await Promise.race([idle, clock.sleep(graceMs, signal)]);
     const error = signal.aborted
       ? RpcError.of('CANCELLED_BY_CALLER', 'the test was interrupted')
       : RpcError.of(
           'DEADLINE',
           `still running ${graceMs} ms after the end of the load; raise --timeout to wait longer`,
         );
-    for (const call of this.running) this.fail(call, error);
+    for (const abandon of this.abandonable) abandon(error);
+    await idle;
   }
 
   private nowMs(): number {

@@ -64,7 +64,9 @@ export async function methodWorkload(method: string, parts: WorkloadParts): Prom
   const { kind } = ref.definition;
   const given = parts.inputs ?? [payloadFor(method, flags.payload)];
   const nextInput = inTurn(isUpload ? given.map((input) => uploadOf(input, flags.messages)) : given);
-  const options = { filter: flags.filter, timeoutMs: flags.timeout };
+  // A call without options is cheaper. The client has this timeout already, unless a file sets one for a traffic class.
+  const needsOptions = flags.filter !== undefined || flags.config !== undefined;
+  const options = needsOptions ? { filter: flags.filter, timeoutMs: flags.timeout } : undefined;
   // A trial call fails immediately if the method rejects this input. It must not use up a call or a line of a file.
   const hasTrial = kind === 'unary' && flags.calls === undefined && flags.inputFile === undefined;
   await waitForConnections(client);
