@@ -85,6 +85,8 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
   /** Moves the call from a worker whose handshake is overdue to a connected one. It was not sent, so this is no retry. */
   moveIfUnsent(): boolean {
     if (this.worker === undefined || this.isSettled || this.extras().workers.length > 0) return true;
+    // A `hashKey` keeps its worker during the handshakes with which a new client warms up.
+    if (this.options?.hashKey !== undefined && !this.worker.isDialOverdue) return true;
     const other = this.extras().pickConnected();
     if (other === undefined || this.worker.channel.withdraw?.(this) !== true) return false;
     this.endAttempt().countEnd();

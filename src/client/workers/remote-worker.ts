@@ -99,6 +99,8 @@ export class RemoteWorker implements Candidate {
   unready: string | undefined;
   /** Whether a handshake that a call has caused is running, and is not overdue. */
   isDialing = false;
+  /** Whether the last such handshake has become overdue. */
+  isDialOverdue = false;
   /** For how many of the client's checks the current handshake has been running, whatever has caused it. */
   handshakeChecks = 0;
   /** Whether queued calls have a request for slots at the worker. */
@@ -271,7 +273,7 @@ export class RemoteWorker implements Candidate {
 
   /** Lets the calls of an unresponsive worker look for another one. */
   rescueCalls(): void {
-    if (this.connection === 'connecting' && this.handshakeChecks > HANDSHAKE_CHECKS_MAX) {
+    if (this.connection === 'connecting' && (this.isDialOverdue || this.handshakeChecks > HANDSHAKE_CHECKS_MAX)) {
       let misses = 0;
       for (const call of [...this.unaryCalls]) if (call.moveIfUnsent?.() === false && ++misses >= MISSES_MAX) break;
     }

@@ -90,7 +90,7 @@ export class WorkerConnections {
   check(nowMs: number, closesIdle: boolean): void {
     for (const [worker, checks] of this.dialing) {
       if (checks < HANDSHAKE_CHECKS_MAX) this.dialing.set(worker, checks + 1);
-      else this.endDial(worker);
+      else this.endDial(worker, true);
     }
     for (const worker of this.connected) {
       worker.handshakeChecks = worker.connection === 'connecting' ? worker.handshakeChecks + 1 : 0;
@@ -114,6 +114,7 @@ export class WorkerConnections {
     if (this.dialing.size >= HANDSHAKES_MAX || !this.makeRoom()) return false;
     this.dialing.set(worker, 0);
     worker.isDialing = true;
+    worker.isDialOverdue = false;
     worker.keep(this.deps.clock.nowMs());
     return true;
   }
@@ -128,9 +129,10 @@ export class WorkerConnections {
     return oldest !== undefined;
   }
 
-  private endDial(worker: RemoteWorker): boolean {
+  private endDial(worker: RemoteWorker, isOverdue = false): boolean {
     if (!this.dialing.delete(worker)) return false;
     worker.isDialing = false;
+    worker.isDialOverdue = isOverdue;
     worker.refreshStanding();
     return true;
   }

@@ -10,4 +10,13 @@ describe("a new client's first calls", () => {
     const used = await cluster.run(atOnce(30, () => client.service(Work).write(1, { timeoutMs: 1_500 })));
     expect(distinct(used)).to.equal(2);
   });
+
+  it('wait for the worker of their hashKey', async () => {
+    const cluster = await LargeCluster.start(3);
+    const client = await cluster.connect();
+    cluster.isolate(client, [...cluster.workers.values()].slice(0, 1));
+    const call = (index: number) => client.service(Work).write(1, { timeoutMs: 1_500, hashKey: `key-${index}` });
+    const outcomes = await cluster.run(atOnce(30, (index) => call(index).catch((error) => error.reason)));
+    expect(outcomes).to.include('DEADLINE');
+  });
 });
