@@ -16,6 +16,11 @@ export const shop = implement(Shop, {
       await sleep(25);
     }
   },
+  async upload(chunks) {
+    let bytes = 0;
+    for await (const chunk of chunks) bytes += chunk.length;
+    return bytes;
+  },
   async invoice({ order }) {
     await sleep(300);
     return `invoice-${order}.pdf`;

@@ -37,7 +37,7 @@ export async function readJsonLinesFile(file: string): Promise<unknown[]> {
     number += 1;
     if (/[[{,]\s*$/.test(line)) {
       throw new UsageError(
-        `${name}:${number}: each line must be one whole JSON value; \`jq -c\` converts other layouts`,
+        `${name}:${number}: each line must be one whole JSON value; \`jq -c .\` converts objects, and \`jq -c '.[]'\` an array`,
       );
     }
     if (line.trim() !== '') values.push(parseJson(line, name, number));

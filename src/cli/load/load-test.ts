@@ -73,9 +73,8 @@ export class LoadTest {
       period.timeline?.marks.push({ atMs: period.nowMs(), label: 'end of the warm-up' });
     };
     const timer = setInterval(() => progress.show(period.nowMs(), record, messages()), progress.intervalMs);
-    const measurement = await this.observe(() =>
-      measureLoad(plan, { ...this.target, record, onWarmupEnd, onLoadEnd: () => period.end() }),
-    );
+    const onLoadEnd = (): void => period.end();
+    const measurement = await this.observe(() => measureLoad(plan, { ...this.target, record, onWarmupEnd, onLoadEnd }));
     clearInterval(timer);
     progress.end();
     const after = client.stats();
@@ -93,6 +92,8 @@ export class LoadTest {
       retries,
       rescues,
       workers,
+      wasInterrupted: period.interrupted.aborted,
+      unhandled: workload.unhandled?.errorCounts() ?? [],
     };
     const figures = createReport(parts);
     const report = { ...figures, ...verdictOf(figures, parts, flags.threshold ?? []) };
@@ -107,7 +108,7 @@ export class LoadTest {
   }
 
   async runSweep(loads: SweepLoads): Promise<TestResult> {
-    const { name, flags, period } = this.parts;
+    const { name, flags, period, workload } = this.parts;
     const { concurrency = OPEN_CONCURRENCY, timeout: timeoutMs } = flags;
     const durationMs = flags.duration * 1_000;
     const plan = {
@@ -127,7 +128,8 @@ export class LoadTest {
       line.end(),
     );
     const workers = { workers: Object.fromEntries(this.workers.counts()), workerEvents: this.workers.events };
-    const report: SweepReport = { method: name, timeoutMs, durationMs, ...result, ...workers };
+    const errors = [...result.errors, ...(workload.unhandled?.errorCounts() ?? [])];
+    const report: SweepReport = { method: name, timeoutMs, durationMs, ...result, errors, ...workers };
     const course = this.course();
     const hasFailed = problemsOf(report.steps).length > 0;
     return {

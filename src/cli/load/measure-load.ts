@@ -13,7 +13,7 @@ export interface TestPlan extends LoadPhase {
 }
 
 export interface TestTarget extends Pick<LoadTarget, 'call' | 'clock' | 'signal'> {
-  /** Receives the calls that were due after the warm-up. */
+  /** Receives the calls that were due after the warm-up, and all that fail after it. */
   readonly record: LoadRecord;
   /** Receives all calls. */
   readonly onEnd?: LoadTarget['onEnd'] | undefined;
@@ -42,14 +42,18 @@ export async function measureLoad(plan: TestPlan, target: TestTarget): Promise<M
   // Each call of an open loop stands for a whole interval, which matters at low rates.
   const lengthMs = (due: number, endMs: number): number =>
     ratePerSecond === undefined ? Math.max(0, endMs - warmupMs) : (1_000 * due) / ratePerSecond;
+  // A fixed number of calls is a load until the last has started and most have ended. The others may be stragglers.
+  const callsOfLoad = calls && Math.max(calls - concurrency, LOAD_SHARE * calls);
   let [loadMs, unsent] = [0, 0];
   const onEnd = (ended: RunCall): void => {
     throughput.add(ended);
     target.onEnd?.(ended);
-    if (ended.dueMs < warmupMs) return;
-    if (ended.outcome === 'successful') record.success(ended.endMs - ended.startMs);
-    else record.failure(ended.error);
-    if (calls !== undefined && record.ended >= LOAD_SHARE * calls) throughput.setLoad(lengthMs(calls, ended.endMs));
+    const isMeasured = ended.dueMs >= warmupMs;
+    // A feed that was opened in the warm-up can fail at any time.
+    if (ended.outcome !== 'successful' && ended.endMs >= warmupMs)
+      record.failure(ended.error, ended.endMs - ended.startMs);
+    else if (isMeasured) record.success(ended.endMs - ended.startMs);
+    if (calls && callsOfLoad && record.ended >= callsOfLoad) throughput.setLoad(lengthMs(calls, ended.endMs));
   };
   const totalMs = await runLoad(
     { phases, concurrency, graceMs },
@@ -70,5 +74,4 @@ export async function measureLoad(plan: TestPlan, target: TestTarget): Promise<M
   return { loadMs, elapsedMs: Math.max(0, totalMs - warmupMs), unsent, throughput };
 }
 
-/** With a fixed number of calls, the load counts as ended once this share of them has. The others may be stragglers. */
 const LOAD_SHARE = 0.9;

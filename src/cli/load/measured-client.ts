@@ -1,6 +1,6 @@
-import { eitherSignal, typeOf } from '../../base/index.js';
+import { linkSignals, RpcError, typeOf } from '../../base/index.js';
 import type { ClusterClient } from '../../client/index.js';
-import { JobService } from '../../jobs/protocol/index.js';
+import { JobService, type JobUpdate } from '../../jobs/protocol/index.js';
 import {
   type ClusterCallOptions,
   isCollection,
@@ -35,17 +35,19 @@ export class MeasuredClient {
     this.defaults = defaults;
     const { unary, serverStream, clientStream, bidiStream, callAllWorkers, metadata } = client;
     client.unary = (method, input, options) =>
-      this.recordOf(nameOf(method, input)).reply(() => unary.call(client, method, input, this.withFilter(options)));
-    client.callAllWorkers = (method, input, filter = defaults.filter, options) =>
-      this.recordOf(`${method}/all`).reply(() => callAllWorkers.call(client, method, input, filter, options));
-    client.serverStream = (method, input, options) => {
-      const stream = this.open(method);
-      return read(stream, serverStream.call(client, method, input, this.forReplies(stream, options)));
-    };
-    client.bidiStream = (method, inputs, options) => {
-      const stream = this.open(method);
-      return read(stream, bidiStream.call(client, method, counted(stream, inputs), this.forReplies(stream, options)));
-    };
+      this.recordOf(nameOf(method, input)).reply(
+        () => unary.call(client, method, input, this.withFilter(options)),
+        method.definition.isSharedPoll === true ? errorOfJob : undefined,
+      );
+    client.callAllWorkers = (method, input, filter, options) =>
+      this.recordOf(`${method}/all`).reply(
+        () => callAllWorkers.call(client, method, input, filter, this.withFilter(options)),
+        (results) => results.find((result) => !result.ok)?.error,
+      );
+    client.serverStream = (method, input, options) =>
+      this.read(method, options, (_, own) => serverStream.call(client, method, input, own));
+    client.bidiStream = (method, inputs, options) =>
+      this.read(method, options, (stream, own) => bidiStream.call(client, method, counted(stream, inputs), own));
     client.clientStream = (method, inputs, options) => {
       const stream = this.open(method);
       const reply = clientStream.call(client, method, counted(stream, inputs), this.withFilter(options));
@@ -78,11 +80,17 @@ export class MeasuredClient {
     return filter === undefined || options?.filter !== undefined ? options : Object.assign({}, options, { filter });
   }
 
-  private forReplies({ stream }: MeasuredStream, options: ClusterCallOptions | undefined): ClusterCallOptions {
-    return Object.assign({}, this.withFilter(options), {
-      timeoutMs: options?.timeoutMs ?? this.defaults.streamTimeoutMs,
-      ownerSignal: eitherSignal(options?.ownerSignal, stream.stopped),
-    });
+  /** Starts a stream of replies that the end of the test can stop. */
+  private read(
+    method: MethodRef,
+    options: ClusterCallOptions | undefined,
+    start: (stream: MeasuredStream, options: ClusterCallOptions) => AsyncIterable<unknown>,
+  ): AsyncIterable<unknown> {
+    const stream = this.open(method);
+    const { signal, unlink } = linkSignals(options?.signal ?? undefined, stream.stopped);
+    const timeoutMs = options?.timeoutMs ?? this.defaults.streamTimeoutMs;
+    const replies = start(stream, Object.assign({}, this.withFilter(options), { timeoutMs, signal }));
+    return measuredReplies(stream, replies, unlink);
   }
 }
 
@@ -93,21 +101,46 @@ function nameOf({ name }: MethodRef, input: unknown): string {
   return `${request.method ?? request.jobs?.[0]?.method ?? 'jobs'}/${name.slice(JobService.name.length + 1)}`;
 }
 
-async function* read(stream: MeasuredStream, replies: AsyncIterable<unknown>): AsyncGenerator<unknown, void> {
-  let hasFailed = false;
-  try {
-    for await (const message of replies) {
-      stream.receive(message);
-      yield message;
-    }
-  } catch (error) {
-    hasFailed = true;
-    stream.fail(error);
-    throw error;
-  } finally {
-    // This includes a reader that has left its loop early.
-    if (!hasFailed) stream.succeed();
-  }
+function errorOfJob(updates: unknown): RpcError | undefined {
+  const [{ output, status } = {}] = updates as readonly Partial<JobUpdate>[];
+  return output === undefined && status?.error ? new RpcError(status.error.code, status.error.message) : undefined;
+}
+
+/** Not a generator, which could not be closed while it waits for a message. */
+function measuredReplies(
+  stream: MeasuredStream,
+  replies: AsyncIterable<unknown>,
+  onEnd: () => void,
+): AsyncIterableIterator<unknown> {
+  const iterator = replies[Symbol.asyncIterator]();
+  let isOpen = true;
+  const end = (record: () => void): void => {
+    if (!isOpen) return;
+    isOpen = false;
+    record();
+    onEnd();
+  };
+  const measured: AsyncIterableIterator<unknown> = {
+    next: () =>
+      iterator.next().then(
+        (result) => {
+          if (result.done === true) end(() => stream.succeed());
+          else stream.receive(result.value);
+          return result;
+        },
+        (error: unknown) => {
+          end(() => stream.fail(error));
+          throw error;
+        },
+      ),
+    // A reader that leaves its loop early has what it needs.
+    return: async (value) => {
+      end(() => stream.succeed());
+      return (await iterator.return?.(value)) ?? { done: true, value };
+    },
+    [Symbol.asyncIterator]: () => measured,
+  };
+  return measured;
 }
 
 /** Counts the messages of an input. Other kinds of sources are not counted, because a wrapper would change their call. */

@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { onAbort } from '../../base/index.js';
 import { encodeMessage } from '../../rpc/index.js';
-import { LatencyHistogram, LoadRecord } from './record.js';
+import { isStopped, LatencyHistogram, LoadRecord } from './record.js';
 import type { TestPeriod } from './test-period.js';
 
 /** Measures the calls of one method, and the messages of its streams. */
@@ -9,6 +9,8 @@ export class MethodRecord {
   readonly record: LoadRecord;
   /** `undefined` unless the method streams. */
   stream: StreamRecord | undefined;
+  /** Calls with one reply that have not ended. */
+  inFlight = 0;
   private readonly period: TestPeriod;
 
   constructor(period: TestPeriod) {
@@ -16,18 +18,26 @@ export class MethodRecord {
     this.record = new LoadRecord({ ended: period.ended });
   }
 
-  /** Measures a call that has one reply. */
-  async reply<Reply>(call: () => Promise<Reply>): Promise<Reply> {
+  /**
+   * Measures a call that has one reply.
+   *
+   * @param errorIn finds a failure that is reported within the reply
+   */
+  async reply<Reply>(call: () => Promise<Reply>, errorIn?: (reply: Reply) => Error | undefined): Promise<Reply> {
     const { period, record } = this;
-    if (!period.isMeasuring) return await call();
-    const startMs = period.nowMs();
+    const [isMeasured, startMs] = [period.isMeasuring, period.nowMs()];
+    this.inFlight += 1;
     try {
       const reply = await call();
-      record.success(period.nowMs() - startMs);
+      const error = errorIn?.(reply);
+      if (error !== undefined && period.isMeasuring) record.failure(error);
+      else if (isMeasured) record.success(period.nowMs() - startMs);
       return reply;
     } catch (error) {
-      record.failure(error);
+      if (period.isMeasuring) record.failure(error);
       throw error;
+    } finally {
+      this.inFlight -= 1;
     }
   }
 
@@ -68,6 +78,10 @@ export class StreamRecord {
   readonly ofSuccesses = newFlows();
   /** Streams that were stopped before their first reply. */
   silent = 0;
+  /** Streams that have outlasted the time that they were given to finish. */
+  overdue = 0;
+  /** Those of the two histograms when the first stream was stopped. */
+  readonly mediansMs = new Map<LatencyHistogram, number>();
   /** The duration of the longest stream that has ended without an error, even during the warm-up. */
   longestMs: number | undefined;
   private readonly stopping = new AbortController();
@@ -81,7 +95,7 @@ export class StreamRecord {
     const stopLater = (): void => {
       const { longestMs } = this;
       if (longestMs === undefined || period.interrupted.aborted) stop();
-      else setTimeout(stop, timeoutMs ?? Math.max(GRACE_MS_MIN, 2 * longestMs)).unref();
+      else setTimeout(stop, timeoutMs ?? graceMsFor(longestMs)).unref();
     };
     if (period.ended.aborted) setTimeout(stopLater, timeoutMs ?? GRACE_MS_MIN).unref();
     else onAbort(period.ended, stopLater);
@@ -96,7 +110,7 @@ export class StreamRecord {
 
 /** One streaming call. */
 export class MeasuredStream {
-  readonly stream: StreamRecord;
+  private readonly stream: StreamRecord;
   private readonly period: TestPeriod;
   private readonly record: LoadRecord;
   private readonly isMeasured: boolean;
@@ -114,6 +128,11 @@ export class MeasuredStream {
     this.startMs = period.nowMs() - waitedMs;
   }
 
+  /** Aborted when its replies must end. */
+  get stopped(): AbortSignal {
+    return this.stream.stopped;
+  }
+
   sendList(messages: Iterable<unknown>): void {
     this.listed = [...messages];
   }
@@ -127,6 +146,7 @@ export class MeasuredStream {
     const nowMs = period.nowMs();
     if (lastMessageMs === undefined) {
       if (this.isMeasured) stream.firstMessages.add(nowMs - this.startMs);
+      period.timeline?.at(nowMs).firstMessages.add(nowMs - this.startMs);
     } else if (period.isMeasuring) stream.gaps.add(nowMs - lastMessageMs);
     this.lastMessageMs = nowMs;
     if (period.timeline !== undefined) period.timeline.at(nowMs).messages += 1;
@@ -145,9 +165,22 @@ export class MeasuredStream {
   }
 
   fail(error: unknown): void {
-    if (!this.isMeasured) return;
+    if (!this.period.isMeasuring) return;
+    if (isStopped(error, this.period.ended)) this.noteOpenWait();
     this.record.failure(error);
-    if (this.stream.stopped.aborted && this.lastMessageMs === undefined) this.stream.silent += 1;
+  }
+
+  /** The wait for the next message would have lasted longer. It counts if it is long already, so that a stall shows. */
+  private noteOpenWait(): void {
+    const { stream, lastMessageMs } = this;
+    const waits = lastMessageMs === undefined ? stream.firstMessages : stream.gaps;
+    const waitMs = this.period.nowMs() - (lastMessageMs ?? this.startMs);
+    // Finding the median is too slow to repeat for each of many streams.
+    const medianMs = stream.mediansMs.get(waits) ?? waits.percentileMs(50);
+    stream.mediansMs.set(waits, medianMs);
+    if (waitMs > medianMs) waits.add(waitMs);
+    if (lastMessageMs === undefined) stream.silent += 1;
+    if (stream.stopped.aborted && stream.longestMs !== undefined) stream.overdue += 1;
   }
 
   private count(direction: Direction, message: unknown): void {
@@ -158,6 +191,11 @@ export class MeasuredStream {
     stream.total[direction].add(1, bytes);
     if (!period.ended.aborted) stream.duringLoad[direction].add(1, bytes);
   }
+}
+
+/** How long a call without a timeout is expected to take at most, given the longest that has succeeded. */
+export function graceMsFor(longestMs: number): number {
+  return Math.max(GRACE_MS_MIN, 2 * longestMs);
 }
 
 function newFlows(): Flows {

@@ -31,6 +31,8 @@ export interface RecordOptions {
 export class LoadRecord {
   failed = 0;
   stopped = 0;
+  /** For how long the oldest of the stopped calls had been running. */
+  stoppedAfterMs = 0;
   /** The latencies of the calls that succeeded. */
   readonly successes = new LatencyHistogram();
   private readonly errors = new Map<string, { code: string; reason: string; count: number; message: string }>();
@@ -53,9 +55,10 @@ export class LoadRecord {
     this.successes.add(latencyMs);
   }
 
-  failure(error: unknown): void {
+  failure(error: unknown, latencyMs = 0): void {
     if (isStopped(error, this.options.ended)) {
       this.stopped += 1;
+      this.stoppedAfterMs = Math.max(this.stoppedAfterMs, latencyMs);
       return;
     }
     const { code, reason, message } = kindOf(error);
@@ -85,7 +88,13 @@ export function isStopped(error: unknown, ended: AbortSignal | undefined): boole
 function kindOf(error: unknown): Omit<ErrorCount, 'count'> {
   const known = RpcError.from(error);
   if (known === error || known.code !== 'UNKNOWN') return known;
-  return { code: 'SCRIPT', reason: error instanceof Error ? error.name : 'Error', message: known.message };
+  const { name = 'Error', stack = '' } = error instanceof Error ? error : {};
+  const location = /\n {4}at (?![^\n]*node:)[^\n]*?([^/\\\n]+:\d+):\d+/.exec(stack)?.[1];
+  return {
+    code: 'SCRIPT',
+    reason: name,
+    message: location === undefined ? known.message : `${known.message} (${location})`,
+  };
 }
 
 /** Records latencies in constant memory. The figures of an empty histogram are 0. */

@@ -78,10 +78,8 @@ export function sweepPage(report: SweepReport, course: Course): ReportPage {
 
 function timeCharts(unit: string, { timeline, elapsedMs }: Course, events: readonly WorkerEvent[]): ReportChart[] {
   timeline.end(elapsedMs);
-  const { intervalMs } = timeline;
-  // The last interval is not complete. If it is much shorter than the others, its rate is noise.
-  const intervals = timeline.intervals.filter((_, at) => at === 0 || elapsedMs - at * intervalMs >= intervalMs / 2);
-  const lengthMs = (at: number): number => Math.min(intervalMs, elapsedMs - at * intervalMs);
+  const { intervalMs, intervals } = timeline;
+  const lengthMs = (at: number): number => (at === intervals.length - 1 ? elapsedMs - at * intervalMs : intervalMs);
   const changes = events.map(({ atMs, worker, event }) => ({ atMs, label: `${worker} ${event}` }));
   const common = {
     x: { unit: 'seconds', values: intervals.map((_, at) => (at * intervalMs + lengthMs(at) / 2) / 1_000) },
@@ -91,15 +89,19 @@ function timeCharts(unit: string, { timeline, elapsedMs }: Course, events: reado
     label,
     values: intervals.map((interval, at) => (1_000 * count(interval)) / lengthMs(at)),
   });
-  const latency = (label: string, percentile: number) => ({
-    label,
-    values: intervals.map(({ successes }) => (successes.count === 0 ? null : successes.percentileMs(percentile))),
-  });
+  // Later lines are drawn over earlier ones.
+  const latencies = (name: 'successes' | 'firstMessages') =>
+    Object.entries({ max: 100, p99: 99, p50: 50 }).map(([label, percentile]) => ({
+      label,
+      values: intervals.map((interval) =>
+        interval[name].count === 0 ? null : interval[name].percentileMs(percentile),
+      ),
+    }));
   const outcomes = [rate('successful', ({ successes }) => successes.count), rate('failed', ({ failed }) => failed)];
-  const latencies = [latency('p50', 50), latency('p99', 99), latency('max', 100)];
   return [
     { title: `Rate of ${unit}`, unit: 'perSecond', series: outcomes, ...common },
-    { title: `Latency of ${unit}`, unit: 'ms', series: latencies, ...common },
+    { title: `Latency of ${unit}`, unit: 'ms', series: latencies('successes'), ...common },
+    { title: 'Time to the first message', unit: 'ms', series: latencies('firstMessages'), ...common },
     {
       title: 'Messages received',
       unit: 'perSecond',

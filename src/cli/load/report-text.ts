@@ -31,7 +31,7 @@ export function summaryOf(report: LoadReport): Pair[] {
     ...(rescues === 0 ? [] : [`${formatCount(rescues)} also sent to another worker`]),
   ];
   const figures: Pair[] = [
-    ['throughput', `${formatRate(report.throughput)}/s over ${seconds(report.measuredMs)}`],
+    ['throughput', `${formatRate(report.callsPerSecond)}/s over ${seconds(report.measuredMs)}`],
     ...PERCENTILES.map(([name, key]): Pair => [name, milliseconds(latencyMs[key])]),
   ];
   return [
@@ -84,7 +84,7 @@ function methodsTable(methods: readonly MethodFigures[]): ReportTable {
       { title: 'METHOD', value: ({ method }) => method },
       { title: 'CALLS', value: ({ calls }) => formatCount(calls), align: 'right' },
       { title: 'FAILED', value: ({ failed }) => formatCount(failed), align: 'right' },
-      { title: 'CALLS/S', value: ({ throughput }) => formatRate(throughput), align: 'right' },
+      { title: 'CALLS/S', value: ({ callsPerSecond }) => formatRate(callsPerSecond), align: 'right' },
       ...latencyColumns<MethodFigures>(({ calls, latencyMs }) => (calls === 0 ? undefined : latencyMs)),
     ],
     methods,

@@ -16,7 +16,9 @@ export interface LoadReport extends CallFigures {
   readonly warmupMs: number | undefined;
   /** From the end of the warm-up until the last call has ended. */
   readonly durationMs: number;
-  /** The period over which `throughput` is the average. */
+  /** `callsPerSecond` as a whole number, unless the rate is so low that this would be misleading. */
+  readonly throughput: number;
+  /** The period over which `callsPerSecond` is the average. */
   readonly measuredMs: number;
   /** Calls that were due with `--rate` but never sent, because too many were in flight. */
   readonly unsent: number;
@@ -38,7 +40,7 @@ export interface CallFigures {
   /** Calls that the end of the test has cancelled. */
   readonly stopped: number;
   /** Successful calls per second. */
-  readonly throughput: number;
+  readonly callsPerSecond: number;
   readonly latencyMs: Latencies;
   readonly errors: readonly ErrorCount[];
   readonly stream: StreamFigures | undefined;
@@ -69,6 +71,9 @@ export interface ReportParts extends Pick<LoadReport, 'method' | 'kind' | 'paylo
   readonly record: LoadRecord;
   readonly methods: ReadonlyMap<string, MethodRecord>;
   readonly workers: WorkerLog;
+  readonly wasInterrupted: boolean;
+  /** Errors of a script that belong to no iteration. */
+  readonly unhandled: readonly ErrorCount[];
 }
 
 export function createReport(parts: ReportParts): LoadReport {
@@ -86,7 +91,7 @@ export function createReport(parts: ReportParts): LoadReport {
     durationMs: Math.round(measurement.elapsedMs),
     measuredMs: Math.round(measurement.throughput.periodMs),
     ...figuresOf(record, kind === 'script' ? undefined : parts.methods.get(method)?.stream, parts),
-    throughput: roundRate(measurement.throughput.perSecond),
+    throughput: asWholeNumber(measurement.throughput.perSecond),
     unsent: measurement.unsent,
     retries,
     rescues,
@@ -102,7 +107,7 @@ function figuresOf(record: LoadRecord, stream: StreamRecord | undefined, parts: 
     calls,
     failed,
     stopped,
-    throughput: roundRate(perSecond(calls, workMsOf(parts))),
+    callsPerSecond: roundRate(perSecond(calls, workMsOf(parts))),
     latencyMs: record.successes.latencies(),
     errors: record.errorCounts(),
     stream: stream && {
@@ -140,8 +145,13 @@ function perSecond(count: number, durationMs: number): number {
   return durationMs === 0 ? 0 : (1_000 * count) / durationMs;
 }
 
-/** A whole number if that is within 1 % of the rate, and otherwise three significant digits. */
+/** Three significant digits, or a whole number. */
 function roundRate(rate: number): number {
+  return rate < 100 ? Number(rate.toPrecision(3)) : Math.round(rate);
+}
+
+/** Shell scripts compare `throughput` as an integer. */
+function asWholeNumber(rate: number): number {
   const whole = Math.round(rate);
-  return Math.abs(whole - rate) <= 0.01 * rate ? whole : Number(rate.toPrecision(3));
+  return whole >= 10 || Math.abs(whole - rate) <= 0.01 * rate ? whole : roundRate(rate);
 }

@@ -12,7 +12,7 @@ export interface LoadPlan {
   /** Whether a call that is due at that maximum ends as `unsent`. By default it waits for a slot until its phase ends. */
   readonly skipsWhenFull?: boolean;
   /**
-   * For calls that have no timeout: how long after the last phase they are abandoned, or immediately if the signal is
+   * For calls that have no timeout: how long after the end of the load they are abandoned, or immediately if the signal is
    * aborted. By default, the run waits for all calls.
    */
   readonly graceMs?: number | undefined;
@@ -83,15 +83,16 @@ class LoadRun {
   }
 
   async run(): Promise<number> {
-    let startMs = 0;
+    let [startMs, lastStartMs] = [0, 0];
     for (const [index, phase] of this.plan.phases.entries()) {
       const schedule = new Schedule(startMs, phase);
       const endMs = await this.follow(schedule);
       const unsent = schedule.countOverdue(endMs);
       this.target.onPhaseEnd?.({ index, endMs, due: schedule.taken + unsent, unsent });
       startMs += phase.durationMs;
+      lastStartMs = schedule.completedMs ?? endMs;
     }
-    if (this.inFlight > 0) await this.waitForCalls();
+    if (this.inFlight > 0) await this.waitForCalls(lastStartMs);
     return this.nowMs();
   }
 
@@ -102,12 +103,18 @@ class LoadRun {
     while (!signal.aborted) {
       const nowMs = this.nowMs();
       this.tick(schedule, nowMs);
-      if (nowMs >= schedule.endMs || (schedule.isComplete && this.inFlight === 0)) break;
+      if (this.hasEnded(schedule, nowMs)) break;
       const waitMs = Math.ceil(schedule.nextEventMs - this.nowMs());
       await clock.sleep(Math.min(Math.max(waitMs, TICK_MS_MIN), TICK_MS_MAX), signal);
     }
     this.schedule = undefined;
     return Math.min(this.nowMs(), schedule.endMs);
+  }
+
+  private hasEnded({ endMs, completedMs }: Schedule, nowMs: number): boolean {
+    if (nowMs >= endMs) return true;
+    const { graceMs = Number.POSITIVE_INFINITY } = this.plan;
+    return completedMs !== undefined && (this.inFlight === 0 || nowMs >= completedMs + graceMs);
   }
 
   private tick(schedule: Schedule, nowMs: number): void {
@@ -156,14 +163,14 @@ class LoadRun {
     });
   }
 
-  private async waitForCalls(): Promise<void> {
+  private async waitForCalls(lastStartMs: number): Promise<void> {
     const { graceMs } = this.plan;
     const { clock, signal } = this.target;
     const idle = new Promise<void>((resolve) => {
       this.onIdle = resolve;
     });
     if (graceMs === undefined) return await idle;
-    await Promise.race([idle, clock.sleep(graceMs, signal)]);
+    await Promise.race([idle, clock.sleep(Math.max(0, lastStartMs + graceMs - this.nowMs()), signal)]);
     const error = signal.aborted
       ? RpcError.of('CANCELLED_BY_CALLER', 'the test was interrupted')
       : RpcError.of(

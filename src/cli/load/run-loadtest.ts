@@ -5,6 +5,7 @@ import { reportHtml } from '../../dashboard/index.js';
 import { withClient } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK, systemCode } from '../failure.js';
 import { readJson, readJsonLinesFile } from '../input/read-input.js';
+import { formatTime } from '../output/format.js';
 import { print, printError, printJson } from '../output/print.js';
 import { writeAtomically } from '../output/write-file.js';
 import { StopRequest } from '../serving/stop-request.js';
@@ -41,8 +42,12 @@ export async function runLoadtest(method: string, flags: LoadFlags): Promise<num
 }
 
 async function readInputs({ input, inputFile }: LoadFlags): Promise<unknown[] | undefined> {
-  if (inputFile !== undefined) return await readJsonLinesFile(inputFile);
-  return input === undefined ? undefined : [await readJson(input)];
+  if (inputFile === undefined) return input === undefined ? undefined : [await readJson(input)];
+  const inputs = await readJsonLinesFile(inputFile);
+  if (inputs.length === 1 && Array.isArray(inputs[0])) {
+    printError(`flotilla: ${inputFile} has one line, so each call gets the whole array; \`jq -c '.[]'\` splits it`);
+  }
+  return inputs;
 }
 
 /** Prints the result, writes its page, and returns the exit code. */
@@ -53,7 +58,12 @@ async function publish({ report, text, warning, page, hasFailed }: TestResult, f
     if (warning !== undefined) printError(warning);
   }
   if (flags.report !== undefined && page !== undefined) {
-    await writeAtomically(flags.report, Buffer.from(reportHtml(page)), 0o666);
+    const origin = [
+      ['cluster', flags.connect.join(', ')],
+      ['ended', formatTime(Date.now())],
+    ] as const;
+    const html = reportHtml({ ...page, summary: [...page.summary, ...origin] });
+    await writeAtomically(flags.report, Buffer.from(html), 0o666);
     printError(`flotilla: wrote ${flags.report}`);
   }
   return hasFailed ? EXIT_FAILED : EXIT_OK;

@@ -18,6 +18,8 @@ export class Schedule {
   readonly endMs: number;
   /** The number of calls that {@link take} has returned. */
   taken = 0;
+  /** When the last of a fixed number of calls was taken. */
+  completedMs: number | undefined;
   private readonly startMs: number;
   private readonly intervalMs: number | undefined;
   private readonly calls: number;
@@ -37,11 +39,6 @@ export class Schedule {
     return this.intervalMs !== undefined;
   }
 
-  /** Whether the phase has a fixed number of calls, and all have been taken. */
-  get isComplete(): boolean {
-    return this.taken === this.calls;
-  }
-
   /** When the next call of an open loop is due, or else the phase ends. */
   get nextEventMs(): number {
     const { intervalMs, taken } = this;
@@ -53,6 +50,7 @@ export class Schedule {
     const dueMs = this.isOpenLoop ? this.nextEventMs : nowMs;
     if (this.taken === this.count || dueMs > nowMs || dueMs >= this.endMs) return undefined;
     this.taken += 1;
+    if (this.taken === this.calls) this.completedMs = nowMs;
     return dueMs;
   }
 

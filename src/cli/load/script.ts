@@ -28,6 +28,13 @@ export async function loadScript(file: string): Promise<LoadScript> {
     addLocation(error);
     throw new CommandFailure(`--script ${file} cannot be loaded: ${describeThrown(error)}`);
   });
+  // These have a meaning in k6.
+  const ignored = ['options', 'setup', 'teardown'].find((name) => name in exports);
+  if (ignored !== undefined) {
+    throw new CommandFailure(
+      `--script ${file} exports ${ignored}, which would have no effect: set the load and thresholds with flags, and prepare data at the top level of the module or before the test`,
+    );
+  }
   const functions = new Set(Object.values(exports).filter((value) => typeof value === 'function'));
   const script = typeof exports.default === 'function' ? exports.default : functions.size === 1 && [...functions][0];
   if (typeof script === 'function' && !script.constructor.name.includes('Generator')) return script as LoadScript;

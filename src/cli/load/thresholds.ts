@@ -59,6 +59,9 @@ function parseThreshold(text: string): Threshold {
       "Allowed: conditions in quotes, such as 'p99<200ms', 'mean<1s', 'max<5s', 'errors<1%', 'unsent=0' or 'rate>=500'; for streams 'first.p95<1s', 'gap.p99<100ms' or 'messages>=1000'; for a method of a script 'shop.buy:p99<50ms'.",
     );
   }
+  if ('isPercent' in metric && !metric.isPercent && !Number.isInteger(limit)) {
+    throw new InvalidArgumentError(`Allowed: a number of calls, or a percentage such as '${name}<1%'.`);
+  }
   return { text, method, metric, operator: (operator === '==' ? '=' : operator) as Threshold['operator'], limit };
 }
 

@@ -14,7 +14,7 @@ export class Throughput {
   private loadMs: number | undefined;
   private ended = 0;
   private successes = 0;
-  private firstSuccessMs: number | undefined;
+  private firstSuccess: RunCall | undefined;
   private lastSuccessMs = 0;
   /** The start of the period. It precedes the end of the warm-up by as much as the work of its first reply does. */
   private fromMs = 0;
@@ -26,10 +26,11 @@ export class Throughput {
   }
 
   /** Takes the calls in the order in which they end, including those of the warm-up. */
-  add({ startMs, endMs, outcome }: RunCall): void {
+  add(call: RunCall): void {
+    const { startMs, endMs, outcome } = call;
     this.ended += 1;
     if (outcome !== 'successful') return;
-    this.firstSuccessMs ??= endMs;
+    this.firstSuccess ??= call;
     if (endMs >= this.warmupMs) {
       if (this.successes === 0) this.fromMs = Math.min(this.warmupMs, Math.max(this.lastSuccessMs, startMs));
       this.successes += 1;
@@ -47,7 +48,8 @@ export class Throughput {
 
   private update(loadMs: number): void {
     const periodMs = Math.max(loadMs, this.lastSuccessMs - this.fromMs - this.rampMs(loadMs), Number.MIN_VALUE);
-    const perSecond = (1_000 * this.successes) / periodMs;
+    // The backlog of a warm-up could lift an open loop above its rate.
+    const perSecond = Math.min((1_000 * this.successes) / periodMs, this.ratePerSecond ?? Number.POSITIVE_INFINITY);
     if (perSecond <= this.perSecond && this.periodMs > 0) return;
     this.perSecond = perSecond;
     this.periodMs = periodMs;
@@ -55,13 +57,16 @@ export class Throughput {
 
   /**
    * In an open loop, the replies of a service that keeps up span the load, but begin one latency later. That time is not
-   * part of the period. An overloaded service works at its full rate from the start, so the time is deducted only in
-   * proportion to the calls that have ended.
+   * part of the period. It is deducted only as far as the service has kept up: an overloaded one has ended few of the
+   * calls, and one that has stalled replies in a burst.
    */
   private rampMs(loadMs: number): number {
-    const { ratePerSecond, warmupMs, firstSuccessMs = 0 } = this;
-    if (ratePerSecond === undefined || firstSuccessMs <= warmupMs) return 0;
-    const due = (ratePerSecond * (warmupMs + loadMs)) / 1_000;
-    return (firstSuccessMs - this.fromMs) * Math.min(1, this.ended / due);
+    const { ratePerSecond, warmupMs, firstSuccess } = this;
+    if (ratePerSecond === undefined || firstSuccess === undefined || firstSuccess.endMs <= warmupMs) return 0;
+    const intervalMs = 1_000 / ratePerSecond;
+    const offeredMs = warmupMs + loadMs;
+    const repliesMs = this.lastSuccessMs - firstSuccess.endMs + intervalMs;
+    const share = Math.min(1, (this.ended * intervalMs) / offeredMs, repliesMs / offeredMs);
+    return share * (firstSuccess.endMs - firstSuccess.startMs);
   }
 }

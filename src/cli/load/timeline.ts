@@ -4,6 +4,7 @@ import { addTo } from './worker-log.js';
 /** What has happened in one interval of a test. */
 export class Interval {
   readonly successes = new LatencyHistogram(2);
+  readonly firstMessages = new LatencyHistogram(2);
   failed = 0;
   /** Received in streams. */
   messages = 0;
@@ -16,6 +17,7 @@ export class Interval {
 
   merge(other: Interval): void {
     this.successes.merge(other.successes);
+    this.firstMessages.merge(other.firstMessages);
     this.failed += other.failed;
     this.messages += other.messages;
     this.addWorkers(other.workers);
@@ -40,8 +42,13 @@ export class Timeline {
   /** Ends the timeline. At a low rate it lengthens the intervals, because most would be empty and the others spikes. */
   end(elapsedMs: number): void {
     this.at(elapsedMs);
-    const events = this.intervals.reduce((sum, each) => sum + each.successes.count + each.failed + each.messages, 0);
+    const total = (count: (interval: Interval) => number): number =>
+      this.intervals.reduce((sum, each) => sum + count(each), 0);
+    const events = total(({ successes }) => successes.count) || total(({ messages, failed }) => messages + failed);
     while (this.intervals.length >= 2 * INTERVALS_MIN && events < EVENTS_MIN * this.intervals.length) this.mergePairs();
+    // The rate of a short last interval would be noise.
+    const isShort = elapsedMs % this.intervalMs < this.intervalMs / 2;
+    if (isShort && this.intervals.length > 1) this.intervals.at(-2)?.merge(this.intervals.pop() as Interval);
   }
 
   private mergePairs(): void {
@@ -53,7 +60,7 @@ export class Timeline {
 }
 
 export const FIRST_INTERVAL_MS = 250;
-const INTERVALS_MIN = 10;
+const INTERVALS_MIN = 5;
 const INTERVALS_MAX = 400;
-/** The average number of calls and messages that an interval should have. */
-const EVENTS_MIN = 8;
+/** The average number of calls that an interval should have, or of messages if the streams are endless. */
+const EVENTS_MIN = 20;

@@ -1,12 +1,13 @@
 import { formatCount } from '../output/format.js';
-import { formatRate, milliseconds, percent } from './figures.js';
+import { formatRate, milliseconds, percent, seconds } from './figures.js';
+import { graceMsFor } from './method-record.js';
 import type { LatencyHistogram } from './record.js';
-import type { CallFigures, LoadReport, ReportParts } from './report.js';
+import type { CallFigures, LoadReport, MethodFigures, ReportParts } from './report.js';
 import { isMet, type Threshold } from './thresholds.js';
 
 /** Whether a test has passed. `--json` prints it with the report. */
 export interface Verdict {
-  /** `incomplete`: nothing has failed, but the service did not get the whole load. Only `failed` sets the exit code. */
+  /** `incomplete`: nothing has failed, but calls were not sent or did not finish. Only `failed` sets the exit code. */
   readonly verdict: 'passed' | 'incomplete' | 'failed';
   /** Why the test has not passed. */
   readonly problems: readonly string[];
@@ -24,23 +25,32 @@ export interface ThresholdResult {
   readonly measured: string;
 }
 
-/** A threshold on errors or unsent calls replaces the default, which allows none. */
+/** A threshold on errors or unsent calls replaces the default, which allows none. With thresholds, an incomplete test fails. */
 export function verdictOf(report: LoadReport, parts: ReportParts, limits: readonly Threshold[]): Verdict {
   const thresholds = limits.map((threshold) => check(threshold, report, parts));
   const isLimited = (type: string): boolean => limits.some(({ method, metric }) => !method && metric.type === type);
   const { failed, unsent } = report;
   const [unit, sent] = [unitOf(report), sentOf(report)];
-  const failures = thresholds
-    .filter(({ passed }) => !passed)
-    .map(({ threshold, measured }) => `The threshold ${threshold} is not met: ${measured}.`);
+  const failures = [
+    ...thresholds
+      .filter(({ passed }) => !passed)
+      .map((each) => `The threshold ${each.threshold} is not met: ${each.measured}.`),
+    ...parts.unhandled.map(
+      ({ count, message }) =>
+        `The script left ${formatCount(count)} errors unhandled; is an await missing? The first: ${message}`,
+    ),
+  ];
   if (failed > 0 && !isLimited('errors')) {
     failures.push(`${formatCount(failed)} of ${formatCount(sent)} ${unit} failed (${percent(failed / sent)}).`);
-  } else if (!hasResults(report, parts)) failures.push(`Nothing was measured, because no ${unit} succeeded in time.`);
-  const isIncomplete = unsent > 0 && !isLimited('unsent');
+  } else if (!hasResults(report) && !parts.wasInterrupted) {
+    failures.push(`Nothing was measured, because no ${unit} succeeded in time.`);
+  }
+  const omissions = [...(unsent > 0 && !isLimited('unsent') ? [unsentProblem(report)] : []), ...cutsOf(report, parts)];
+  const isIncomplete = omissions.length > 0;
   return {
-    verdict: verdictWord(failures.length > 0, isIncomplete),
-    problems: isIncomplete ? [...failures, unsentProblem(report)] : failures,
-    notes: notesOf(report),
+    verdict: verdictWord(failures.length > 0 || (isIncomplete && limits.length > 0), isIncomplete),
+    problems: [...failures, ...omissions],
+    notes: notesOf(report, parts),
     thresholds,
   };
 }
@@ -58,33 +68,66 @@ function sentOf({ calls, failed, stopped }: CallFigures): number {
   return calls + failed + stopped;
 }
 
-/** An endless stream never succeeds, and a test that was interrupted early has not failed. */
-function hasResults(report: LoadReport, { measurement, plan }: ReportParts): boolean {
+/** An endless stream never succeeds. */
+function hasResults(report: LoadReport): boolean {
   const all = [report, ...(report.methods ?? [])];
-  const wasInterrupted = plan.calls === undefined && measurement.loadMs < plan.durationMs - 1;
-  return all.some(({ calls, stream }) => calls > 0 || (stream?.received.messages ?? 0) > 0) || wasInterrupted;
+  return all.some(({ calls, stream }) => calls > 0 || (stream?.received.messages ?? 0) > 0);
+}
+
+/** The ways in which the test has ended before all its calls had. */
+function cutsOf(report: LoadReport, { plan, record, methods, wasInterrupted }: ReportParts): string[] {
+  if (wasInterrupted) return [`The test was interrupted after ${seconds(report.durationMs)}.`];
+  const cuts: string[] = [];
+  for (const [method, { stream }] of methods) {
+    if (!stream?.overdue) continue;
+    cuts.push(
+      `${formatCount(stream.overdue)} streams of ${method} did not finish in time, although others did, and are missing from the latencies. --timeout sets how long a stream may take.`,
+    );
+  }
+  const hasOutlier = report.calls > 0 && record.stoppedAfterMs > graceMsFor(report.latencyMs.max);
+  if (hasOutlier && cuts.length === 0 && !methodsOf(report).some(isEndless)) {
+    cuts.push(
+      `An iteration was stopped after ${seconds(record.stoppedAfterMs)}, much later than any other ended, and is missing from the latencies. Pass the signal only to work that has no end.`,
+    );
+  }
+  const started = sentOf(report) + report.unsent;
+  if (started < (plan.calls ?? 0)) {
+    cuts.push(`--duration ended the test after ${formatCount(started)} ${unitOf(report)}, before --calls did.`);
+  }
+  return cuts;
+}
+
+function methodsOf(report: LoadReport): readonly MethodFigures[] {
+  return report.methods ?? [report];
+}
+
+function isEndless({ stream, stopped, calls }: CallFigures): boolean {
+  return stream !== undefined && stopped > 0 && calls === 0;
 }
 
 function unsentProblem(report: LoadReport): string {
   const { unsent, concurrency } = report;
   const due = sentOf(report) + unsent;
-  return `${formatCount(unsent)} of ${formatCount(due)} ${unitOf(report)} (${percent(unsent / due)}) were never sent, because ${formatCount(concurrency)} were in flight. The service or the load generator cannot sustain this rate, or --concurrency is too low. To fail such a test, add --threshold unsent=0.`;
+  return `${formatCount(unsent)} of ${formatCount(due)} ${unitOf(report)} (${percent(unsent / due)}) were never sent, because ${formatCount(concurrency)} were in flight. The service or the load generator cannot sustain this rate, or --concurrency is too low.`;
 }
 
-function notesOf(report: LoadReport): string[] {
+function notesOf(report: LoadReport, { plan, methods }: ReportParts): string[] {
   const notes: string[] = [];
-  if (report.unsent === 0 && report.throughput < STEADY_SHARE * steadyRateOf(report)) {
+  const isOneBatch = report.ratePerSecond === undefined && (plan.calls ?? Number.POSITIVE_INFINITY) <= plan.concurrency;
+  if (report.unsent === 0 && !isOneBatch && report.callsPerSecond < STEADY_SHARE * steadyRateOf(report)) {
     notes.push(
       'The test did not reach a steady state. Either the service is overloaded, or the throughput is too low because the test is short for this latency: then add a --warmup as long as the slowest reply, and measure for longer.',
     );
   }
-  for (const figures of report.methods ?? [report]) {
-    const { method, stopped, stream } = figures;
-    if (stream === undefined || stopped === 0) continue;
-    const silent = stream.silent === 0 ? '' : `, ${formatCount(stream.silent)} of them before their first message`;
-    const advice =
-      figures.calls === 0 ? 'If they are not endless, raise --duration.' : 'To fail such streams, set --timeout.';
-    notes.push(`The end of the test stopped ${formatCount(stopped)} streams of ${method}${silent}. ${advice}`);
+  for (const { method, stopped, stream } of methodsOf(report).filter(isEndless)) {
+    const silent = stream?.silent ? `, ${formatCount(stream.silent)} of them before their first message` : '';
+    notes.push(
+      `The end of the test stopped ${formatCount(stopped)} streams of ${method}${silent}. If they are not endless, raise --duration.`,
+    );
+  }
+  for (const [method, { inFlight }] of report.stopped + report.failed === 0 ? methods : []) {
+    if (inFlight > 0)
+      notes.push(`${formatCount(inFlight)} calls of ${method} outlasted the test. Is an await missing?`);
   }
   return notes;
 }
@@ -94,7 +137,7 @@ function steadyRateOf(report: LoadReport): number {
   const { calls, ratePerSecond, concurrency, latencyMs } = report;
   if (ratePerSecond !== undefined) return (ratePerSecond * calls) / sentOf(report);
   // The time that callers have spent on other outcomes is not known.
-  return calls < sentOf(report) ? 0 : (1_000 * Math.min(concurrency, calls)) / latencyMs.mean;
+  return calls < sentOf(report) ? 0 : (1_000 * concurrency) / latencyMs.mean;
 }
 
 function check(threshold: Threshold, report: LoadReport, parts: ReportParts): ThresholdResult {
@@ -102,7 +145,10 @@ function check(threshold: Threshold, report: LoadReport, parts: ReportParts): Th
   const figures = method === undefined ? report : report.methods?.find((each) => each.method === method);
   const result = figures && measure(threshold, figures, parts);
   if (result !== undefined) return { threshold: text, passed: isMet(threshold, result.value), ...result };
-  const measured = figures === undefined ? `the script did not call ${method}` : 'nothing was measured';
+  const rows = report.methods?.map((each) => each.method).join(', ') || 'none';
+  const when = report.warmupMs ? ' after the warm-up' : '';
+  const measured =
+    figures === undefined ? `the report has no such row (it has: ${rows})` : `nothing was measured${when}`;
   return { threshold: text, passed: false, value: null, measured };
 }
 
@@ -121,7 +167,7 @@ function measure(threshold: Threshold, figures: CallFigures, parts: ReportParts)
     case 'unsent':
       return countOf(parts.measurement.unsent, sentOf(figures) + parts.measurement.unsent, metric.isPercent);
     case 'rate':
-      return rateOf(figures.throughput);
+      return rateOf(figures.callsPerSecond);
     case 'messages':
       return stream && rateOf((stream.received.messages > 0 ? stream.received : stream.sent).messagesPerSecond);
   }
@@ -134,7 +180,8 @@ function histogramOf(method: string | undefined, of: string, parts: ReportParts)
 }
 
 function countOf(count: number, total: number, isPercent: boolean) {
-  const share = count / Math.max(total, 1);
+  if (total === 0) return undefined;
+  const share = count / total;
   return isPercent ? { value: 100 * share, measured: percent(share) } : { value: count, measured: formatCount(count) };
 }
 

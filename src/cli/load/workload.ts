@@ -17,6 +17,7 @@ import { UsageError } from '../failure.js';
 import type { LoadFlags } from './load-flags.js';
 import { MeasuredClient } from './measured-client.js';
 import type { MethodRecord } from './method-record.js';
+import { LoadRecord } from './record.js';
 import type { LoadTarget } from './run-load.js';
 import type { LoadScript } from './script.js';
 import type { TestPeriod } from './test-period.js';
@@ -27,6 +28,8 @@ export interface Workload {
   readonly kind: MethodKind | 'script';
   /** The calls of a script, or the streams of a method. */
   readonly methods?: ReadonlyMap<string, MethodRecord>;
+  /** Errors of a script that belong to no iteration. */
+  readonly unhandled?: LoadRecord;
   readonly cleanUp?: () => Promise<unknown>;
 }
 
@@ -48,7 +51,12 @@ export async function scriptWorkload(script: LoadScript, parts: WorkloadParts): 
     const iteration = next++;
     return await script(client, { iteration, input: inputs?.[iteration % inputs.length], signal: period.ended });
   };
-  return { call, kind: 'script', methods };
+  // The command's own listeners would exit without a report.
+  const unhandled = new LoadRecord({ ended: period.ended });
+  for (const event of ['unhandledRejection', 'uncaughtException']) {
+    process.removeAllListeners(event).on(event, (error) => unhandled.failure(error));
+  }
+  return { call, kind: 'script', methods, unhandled };
 }
 
 /** @throws RpcError if no worker serves the method, or the trial call of a unary method fails */
@@ -113,7 +121,7 @@ function refOf(client: ClusterClient, method: string): MethodRef {
   if (found !== undefined) return { name: method, definition: advertisedDefinition(found) };
   const all = new Set(workers.flatMap(({ methods }) => methods.map(({ name }) => name)));
   const names = [...all].filter((name) => !name.startsWith(INTERNAL_PREFIX)).sort();
-  const similar = nearest(method, names);
+  const similar = /\.[cm]?[jt]s$/.test(method) ? `--script ${method}` : nearest(method, names);
   const hint = similar === undefined ? '' : ` (did you mean ${similar}?)`;
   const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : '';
   const choice = `name one of these methods: ${[...METADATA_METHODS, ...names.slice(0, NAMES_MAX)].sort().join(', ')}${more}`;

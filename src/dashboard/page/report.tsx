@@ -1,5 +1,5 @@
 /** The page of `flotilla loadtest --report`. */
-import { render } from 'preact';
+import { options, render } from 'preact';
 import { escapeText } from '../../base/escape-text.js';
 import type { ReportChart, ReportPage, ReportTable } from '../report-page.js';
 import { type HorizontalAxis, Plot } from './chart.js';
@@ -128,4 +128,6 @@ const HEIGHT = 220;
 const page: ReportPage = JSON.parse(document.getElementById('report')?.textContent ?? '');
 document.title = `${VERDICTS[page.verdict].word}: ${escapeText(page.title)} · Flotilla load test`;
 escapeAllText();
+// The charts are drawn in effects. This completes them before the page has loaded, which screenshots rely on.
+options.requestAnimationFrame = queueMicrotask.bind(window);
 render(<Report {...page} />, document.body);

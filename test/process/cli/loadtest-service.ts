@@ -11,7 +11,8 @@ const seen = [];
 export const app = implement(
   defineService('app', {
     note: unary(), seen: unary(), ping: unary({ idempotent: true }), nap: unary({ idempotent: true }), fail: unary(),
-    three: serverStream(), feed: serverStream(), quiet: serverStream(), upload: clientStream(), mirror: bidiStream(),
+    three: serverStream(), feed: serverStream(), quiet: serverStream(), wedge: serverStream(),
+    upload: clientStream(), mirror: bidiStream(),
   }),
   {
     note: (input) => void seen.push(input),
@@ -22,6 +23,7 @@ export const app = implement(
     async *three() { yield 'ab'; await sleep(20); yield 'cd'; await sleep(20); yield 'é'; },
     async *feed() { for (;;) { yield new Uint8Array(10); await sleep(10); } },
     async *quiet(_, { signal }) { await sleep(1e6, undefined, { signal }); },
+    async *wedge(hangs, { signal }) { yield 1; if (hangs) await sleep(1e6, undefined, { signal }); },
     async upload(messages) { const all = []; for await (const message of messages) all.push(message); seen.push(all); },
     async *mirror(messages) { yield* messages; },
   },

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { LoadReport } from '../../../src/cli/load/report.js';
 import type { Verdict } from '../../../src/cli/load/verdict.js';
-import { Sandbox } from './flotilla.js';
+import { PUBLIC_API, Sandbox } from './flotilla.js';
 import { LOAD_SERVICE } from './loadtest-service.js';
 
 describe('flotilla loadtest', () => {
@@ -84,7 +84,7 @@ describe('flotilla loadtest', () => {
     const feeds = sandbox.start(['loadtest', 'app.feed', '--concurrency', '3', '--duration', '1h', '--json']);
     await feeds.sees(/messages\/s/, 'stderr');
     const { code, stdout } = await feeds.signal('SIGINT');
-    expect(JSON.parse(stdout)).to.include({ calls: 0, failed: 0, stopped: 3, verdict: 'passed' });
+    expect(JSON.parse(stdout)).to.include({ calls: 0, failed: 0, stopped: 3, verdict: 'incomplete' });
     expect(code).to.equal(0);
     const quiet = await test('app.quiet --concurrency 2 --duration 0.1', 1);
     expect([quiet.stopped, quiet.stream?.silent, quiet.verdict]).to.deep.equal([2, 2, 'failed']);
@@ -118,7 +118,7 @@ describe('flotilla loadtest', () => {
     );
     expect(report).to.include({ kind: 'script', calls: 3, failed: 1 });
     expect(report.errors).to.deep.equal([
-      { code: 'SCRIPT', reason: 'AssertionError', count: 1, message: 'the third is wrong' },
+      { code: 'SCRIPT', reason: 'AssertionError', count: 1, message: 'the third is wrong (script.mjs:12)' },
     ]);
     const counts = report.methods?.map(({ method, calls, failed }) => `${method} ${calls} ${failed}`);
     expect(counts).to.deep.equal(['app.fail 0 4', 'app.feed 4 0', 'app.ping/all 4 0', 'app.upload 8 0', 'kv.put 4 0']);
@@ -132,5 +132,33 @@ describe('flotilla loadtest', () => {
       export const run = (_, { iteration, signal }) => sleep(1e6, 0, iteration === 0 ? { signal } : {});`);
     const report = await test(`${flag} --concurrency 2 --duration 0.1 --timeout 100`, 1);
     expect(report).to.include({ calls: 0, failed: 1, stopped: 1 });
+  });
+
+  it('reports the failures that a script ignores or leaves unhandled, and lets it close a waiting stream', async () => {
+    const flag = script(`
+      import { jobs } from '${new URL(PUBLIC_API.includes('/lib/') ? 'jobs.js' : 'jobs/index.js', PUBLIC_API)}';
+      export default async (client) => {
+        Promise.reject(new Error('forgotten'));
+        await client.callAllWorkers('app.fail', {});
+        await (await jobs(client).method('app.fail')({})).result().catch(() => {});
+        const replies = client.serverStream({ name: 'app.quiet', definition: { kind: 'serverStream' } }, {});
+        replies.next().catch(() => {});
+        await replies.return();
+      };`);
+    const { calls, errors, problems, methods = [] } = await test(`${flag} --calls 2`, 1);
+    expect(errors).to.deep.equal([]);
+    expect([calls, ...problems]).to.deep.equal([
+      2,
+      'The script left 2 errors unhandled; is an await missing? The first: forgotten (script.mjs:4)',
+    ]);
+    const failed = methods.map(({ method, failed }) => `${method} ${failed}`);
+    expect(failed).to.deep.equal(['app.fail/all 2', 'app.fail/submit 0', 'app.fail/wait 2', 'app.quiet 0']);
+  });
+
+  it('does not pass if a stream hangs although others finish', async () => {
+    sandbox.file('wedge.jsonl', 'false\ntrue\n');
+    const report = await test('app.wedge --input-file wedge.jsonl --concurrency 2 --duration 2');
+    expect(report.verdict).to.equal('incomplete');
+    expect(report.problems.join()).to.include('2 streams of app.wedge did not finish');
   });
 });

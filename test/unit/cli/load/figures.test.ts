@@ -6,6 +6,10 @@ import { hasSlots, type Service, simulate, takes } from './simulate.js';
 /** Latencies that are spread evenly from 1 to 9 s, in an irregular order. */
 const spread = () => takes((call) => 1_000 + 8_000 * ((call * 0.618_034) % 1));
 const straggler = (slow: number, othersMs: number) => takes((call) => (call === slow ? 10_000 : othersMs));
+const repliesFrom =
+  (atMs: number): Service =>
+  (_, clock) =>
+    clock.sleep(Math.max(1, atMs - clock.nowMs()));
 const UNLIMITED = Number.POSITIVE_INFINITY;
 
 describe('the throughput of a load test', () => {
@@ -13,7 +17,7 @@ describe('the throughput of a load test', () => {
     it(`is the offered ${ratePerSecond} calls/s, with the true latency, if the service keeps up`, async () => {
       const [durationMs, latencyMs] = ratePerSecond > 100 ? [1_000, 20] : [15_000, 4_000];
       const report = await simulate({ ratePerSecond, durationMs }, takes(latencyMs));
-      expect(report).to.deep.include({ throughput: ratePerSecond, verdict: 'passed', notes: [] });
+      expect(report).to.deep.include({ callsPerSecond: ratePerSecond, verdict: 'passed', notes: [] });
       for (const value of Object.values(report.latencyMs)) expect(value).to.be.closeTo(latencyMs, latencyMs / 1_000);
     });
   }
@@ -35,6 +39,14 @@ describe('the throughput of a load test', () => {
       () => takes((call) => (call === 1 ? 1 : 1_000)),
       65,
     ],
+    [
+      'a slow last tenth of a fixed number',
+      { concurrency: 1, calls: 100, durationMs: UNLIMITED },
+      () => takes((call) => (call > 90 ? 20_000 : 10)),
+      99 / 180.9,
+    ],
+    ['a service that replies only after the load', { ratePerSecond: 100 }, () => repliesFrom(15_000), 1_000 / 15],
+    ['a stall that outlasts the warm-up', { ratePerSecond: 100, warmupMs: 5_000 }, () => repliesFrom(5_500), 100],
     ['callers in lockstep', {}, () => takes(3_000), 64 / 3],
     ['callers in lockstep after a warm-up', { warmupMs: 4_000 }, () => takes(3_000), 64 / 3],
     ['calls that outlast the test', {}, () => takes(30_000), 64 / 30],
@@ -48,9 +60,14 @@ describe('the throughput of a load test', () => {
   ];
   for (const [name, plan, service, expected] of CASES) {
     it(`is right for ${name}`, async () => {
-      expect((await simulate(plan, service())).throughput).to.be.closeTo(expected, 0.02 * expected);
+      expect((await simulate(plan, service())).callsPerSecond).to.be.closeTo(expected, 0.02 * expected);
     });
   }
+
+  it('is a whole number in its older field, unless that would be misleading', async () => {
+    const reports = await Promise.all([0.1, 2.5, 10.3].map((ratePerSecond) => simulate({ ratePerSecond }, takes(1))));
+    expect(reports.map(({ throughput }) => throughput)).to.deep.equal([0.1, 2.5, 10]);
+  });
 
   it('counts only the successes of a service that fails half of its calls', async () => {
     const report = await simulate({ ratePerSecond: 10 }, async (call, clock) => {
@@ -103,6 +120,23 @@ describe('the figures of streams', () => {
       expect(stream?.received.bytesPerSecond).to.be.closeTo(100 * expected, 2 * expected);
       expect(stream?.gapMs?.p50).to.be.closeTo(100, 0.1);
       if (count < UNLIMITED) expect(stream?.firstMessageMs?.max).to.be.closeTo(500, 0.5);
+    });
+  }
+
+  for (const [figure, messages] of [
+    ['first', 0],
+    ['gap', 5],
+  ] as const) {
+    it(`include the open wait of a feed that stalls after ${messages} messages`, async () => {
+      const stalling: Service = async (call, clock, method, period) => {
+        if (call > 1) return await streams(UNLIMITED)(call, clock, method, period);
+        const stream = method.openStream(0, undefined);
+        for (let sent = 0; sent < messages; sent++) stream.receive(1);
+        await clock.sleep(10_001);
+        stream.fail(RpcError.of('CANCELLED_BY_CALLER', 'stopped'));
+      };
+      const { thresholds } = await simulate({ concurrency: 6 }, stalling, `${figure}.max<1s`);
+      expect(thresholds[0]?.value).to.be.closeTo(10_001, 10);
     });
   }
 });

@@ -61,7 +61,39 @@ describe('the verdict of a load test', () => {
     expect(formatReport(report)).to.match(/^INCOMPLETE: 48\d of 600 calls \(80\.\d %\) were never sent/m);
     expect(formatReport(report)).to.not.include('PASSED');
     expect((await saturated('unsent=0')).verdict).to.equal('failed');
+    expect((await saturated('p99<1h')).verdict).to.equal('failed');
     expect((await saturated('unsent<90%')).verdict).to.equal('passed');
+  });
+
+  it('is incomplete if the duration ends a test before its number of calls', async () => {
+    const { verdict, problems } = await simulate({ concurrency: 1, calls: 1_000 }, hasSlots(1, 500));
+    expect([verdict, ...problems]).to.deep.equal([
+      'incomplete',
+      '--duration ended the test after 20 calls, before --calls did.',
+    ]);
+  });
+
+  it('counts a feed that was opened in the warm-up and fails after it', async () => {
+    const lost = RpcError.of('CONNECTION_LOST', 'gone');
+    const report = await simulate({ concurrency: 1, warmupMs: 1_000 }, (call, clock) =>
+      call === 1 ? clock.sleep(3_000).then(() => Promise.reject(lost)) : clock.sleep(1_000),
+    );
+    expect(report).to.include({ failed: 1, verdict: 'failed' });
+  });
+
+  it('is incomplete if a stopped iteration was much slower than all others', async () => {
+    const stopAfter = (slowCall: number) =>
+      simulate({ ratePerSecond: 10 }, async (call, clock, _, period) => {
+        await clock.sleep(10);
+        while (call === slowCall && !period.ended.aborted) await clock.sleep(10);
+        if (call === slowCall) period.ended.throwIfAborted();
+      });
+    expect(await stopAfter(50)).to.include({ stopped: 1, verdict: 'incomplete' });
+    expect(await stopAfter(100)).to.include({ stopped: 1, verdict: 'passed' });
+  });
+
+  it('rejects a fraction as a number of errors', () => {
+    expect(() => thresholdList('errors<0.01')).to.throw("such as 'errors<1%'");
   });
 
   it('allows failed calls only up to a threshold on errors', async () => {
@@ -79,7 +111,7 @@ describe('the verdict of a load test', () => {
     const { thresholds, problems } = await exampleReport(0, missed);
     expect(thresholds.filter(({ passed }) => passed)).to.deep.equal([]);
     expect(problems[0]).to.equal('The threshold p75<74ms is not met: 75 ms.');
-    expect(problems.at(-1)).to.include('the script did not call c.d');
+    expect(problems.at(-1)).to.include('c.d:p50<1h is not met: the report has no such row');
   });
 
   it('rejects a malformed threshold, and shows the allowed forms', () => {
@@ -136,6 +168,16 @@ describe('the timeline of a load test', () => {
     expect(intervals.reduce((sum, { successes }) => sum + successes.count, 0)).to.equal(8_640);
     const firstSlow = intervals.findIndex(({ successes }) => successes.percentileMs(100) > 50);
     expect(firstSlow).to.equal(Math.floor(43_200_000 / intervalMs));
+  });
+});
+
+describe('the end of a timeline', () => {
+  it('keeps the last call, and merges the intervals of a low rate', () => {
+    const timeline = new Timeline();
+    for (let atMs = 100; atMs < 12_000; atMs += 200) timeline.at(atMs).successes.add(1);
+    timeline.at(12_010).successes.add(5_000);
+    timeline.end(12_010);
+    expect(timeline.intervals.map(({ successes }) => successes.count)).to.deep.equal([10, 10, 10, 10, 10, 11]);
   });
 });
 

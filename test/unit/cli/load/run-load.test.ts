@@ -164,6 +164,12 @@ describe('the iterations of a script', () => {
     expect(record.errorCounts()[0]?.message).to.include('still running 1000 ms after');
   });
 
+  it('get that period from the start of the last of a fixed number', async () => {
+    const counted = { ...plan, calls: 3, durationMs: Number.POSITIVE_INFINITY };
+    const { record, outcome } = await trial(counted, (call) => (call === 1 ? 1e9 : 500));
+    expect([record.calls, record.failed, outcome.elapsedMs]).to.deep.equal([2, 1, 1_500]);
+  });
+
   it('are stopped, and do not fail, when the test is interrupted', async () => {
     const abort = new AbortController();
     const interrupting = (call: number) => {

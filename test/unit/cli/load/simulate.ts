@@ -45,6 +45,8 @@ export async function simulate(given: Partial<TestPlan>, service: Service, thres
     record,
     methods: new Map([['a.b', method]]),
     workers: new WorkerLog([]),
+    wasInterrupted: false,
+    unhandled: [],
   };
   const figures = createReport(parts);
   return { ...figures, ...verdictOf(figures, parts, thresholds === undefined ? [] : thresholdList(thresholds)) };
