@@ -128,10 +128,10 @@ export class LoadTest {
       line.end(),
     );
     const workers = { workers: Object.fromEntries(this.workers.counts()), workerEvents: this.workers.events };
-    const errors = [...result.errors, ...(workload.unhandled?.errorCounts() ?? [])];
-    const report: SweepReport = { method: name, timeoutMs, durationMs, ...result, errors, ...workers };
+    const unhandled = workload.unhandled?.errorCounts();
+    const report: SweepReport = { method: name, timeoutMs, durationMs, ...result, unhandled, ...workers };
     const course = this.course();
-    const hasFailed = problemsOf(report.steps).length > 0;
+    const hasFailed = problemsOf(report).length > 0;
     return {
       report,
       text: formatSweep(report),
@@ -143,8 +143,10 @@ export class LoadTest {
 
   private constantPlan(): TestPlan {
     const { concurrency, duration, rate, calls, warmup } = this.parts.flags;
+    // More callers than calls would only load the warm-up.
+    const callers = Math.min(concurrency ?? CLOSED_CONCURRENCY, calls ?? Number.POSITIVE_INFINITY);
     return {
-      concurrency: concurrency ?? (rate === undefined ? CLOSED_CONCURRENCY : OPEN_CONCURRENCY),
+      concurrency: rate === undefined ? callers : (concurrency ?? OPEN_CONCURRENCY),
       ratePerSecond: rate,
       durationMs: duration * 1_000,
       calls,

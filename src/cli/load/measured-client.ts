@@ -135,7 +135,7 @@ function measuredReplies(
       ),
     // A reader that leaves its loop early has what it needs.
     return: async (value) => {
-      end(() => stream.succeed());
+      end(() => stream.succeed(false));
       return (await iterator.return?.(value)) ?? { done: true, value };
     },
     [Symbol.asyncIterator]: () => measured,

@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { onAbort } from '../../base/index.js';
 import { encodeMessage } from '../../rpc/index.js';
-import { isStopped, LatencyHistogram, LoadRecord } from './record.js';
+import { isStopped, type Latencies, LatencyHistogram, LoadRecord } from './record.js';
 import type { TestPeriod } from './test-period.js';
 
 /** Measures the calls of one method, and the messages of its streams. */
@@ -80,36 +80,55 @@ export class StreamRecord {
   silent = 0;
   /** Streams that have outlasted the time that they were given to finish. */
   overdue = 0;
-  /** Those of the two histograms when the first stream was stopped. */
-  readonly mediansMs = new Map<LatencyHistogram, number>();
-  /** The duration of the longest stream that has ended without an error, even during the warm-up. */
+  /** Stopped streams that had been waiting for much longer than any gap between messages. */
+  stalled = 0;
+  /** The duration of the longest stream that its handler has ended without an error, even during the warm-up. */
   longestMs: number | undefined;
+  private readonly period: TestPeriod;
+  private readonly timeoutMs: number | undefined;
   private readonly stopping = new AbortController();
+  /** The histograms before the first stream was stopped. They are too slow to read for each of many streams. */
+  private beforeStop: { readonly first: Latencies; readonly gap: Latencies } | undefined;
 
   /** @param timeoutMs that of each stream, if they have one */
   constructor(period: TestPeriod, timeoutMs: number | undefined) {
-    setMaxListeners(0, this.stopped);
-    const stop = (): void => this.stopping.abort();
+    this.period = period;
+    this.timeoutMs = timeoutMs;
+    const { stopping } = this;
+    setMaxListeners(0, stopping.signal);
     // If no stream has ended yet, they are taken to be endless. Otherwise they get time to finish, or only the short
     // ones would be measured.
-    const stopLater = (): void => {
-      const { longestMs } = this;
-      if (longestMs === undefined || period.interrupted.aborted) stop();
-      else setTimeout(stop, timeoutMs ?? graceMsFor(longestMs)).unref();
-    };
-    if (period.ended.aborted) setTimeout(stopLater, timeoutMs ?? GRACE_MS_MIN).unref();
-    else onAbort(period.ended, stopLater);
-    onAbort(period.interrupted, () => period.ended.aborted && stop());
+    onAbort(period.ended, () => {
+      if (this.longestMs === undefined || period.interrupted.aborted) stopping.abort();
+      else this.abortAfterGrace(stopping);
+    });
+    onAbort(period.interrupted, () => period.ended.aborted && stopping.abort());
   }
 
-  /** Aborted when the streams of replies must end. */
-  get stopped(): AbortSignal {
-    return this.stopping.signal;
+  /** Returns the signal that stops a new stream. One that a script opens after the load has its own time to finish. */
+  stopSignal(): AbortSignal {
+    return (this.period.ended.aborted ? this.abortAfterGrace(new AbortController()) : this.stopping).signal;
+  }
+
+  /** A stopped stream's wait for its next message would have lasted longer. It counts if it is long, so that a stall shows. */
+  addOpenWait(waitMs: number, isFirst: boolean): void {
+    this.beforeStop ??= { first: this.firstMessages.latencies(), gap: this.gaps.latencies() };
+    const { first, gap } = this.beforeStop;
+    if (waitMs > (isFirst ? first : gap).p50) (isFirst ? this.firstMessages : this.gaps).add(waitMs);
+    if (waitMs > graceMsFor(Math.max(first.max, gap.max))) this.stalled += 1;
+    if (isFirst) this.silent += 1;
+  }
+
+  private abortAfterGrace(controller: AbortController): AbortController {
+    setTimeout(() => controller.abort(), this.timeoutMs ?? graceMsFor(this.longestMs ?? 0)).unref();
+    return controller;
   }
 }
 
 /** One streaming call. */
 export class MeasuredStream {
+  /** Aborted when its replies must end. */
+  readonly stopped: AbortSignal;
   private readonly stream: StreamRecord;
   private readonly period: TestPeriod;
   private readonly record: LoadRecord;
@@ -124,13 +143,9 @@ export class MeasuredStream {
     this.period = period;
     this.record = record;
     this.stream = stream;
+    this.stopped = stream.stopSignal();
     this.isMeasured = period.isMeasuring;
     this.startMs = period.nowMs() - waitedMs;
-  }
-
-  /** Aborted when its replies must end. */
-  get stopped(): AbortSignal {
-    return this.stream.stopped;
   }
 
   sendList(messages: Iterable<unknown>): void {
@@ -153,10 +168,11 @@ export class MeasuredStream {
     this.count('received', message);
   }
 
-  succeed(): void {
+  /** @param isWhole false if the reader has left early, which says nothing about the length of such streams */
+  succeed(isWhole = true): void {
     const { stream, own } = this;
     const latencyMs = this.period.nowMs() - this.startMs;
-    stream.longestMs = Math.max(stream.longestMs ?? 0, latencyMs);
+    if (isWhole) stream.longestMs = Math.max(stream.longestMs ?? 0, latencyMs);
     for (const message of this.listed) this.send(message);
     if (!this.isMeasured) return;
     this.record.success(latencyMs);
@@ -165,22 +181,12 @@ export class MeasuredStream {
   }
 
   fail(error: unknown): void {
-    if (!this.period.isMeasuring) return;
-    if (isStopped(error, this.period.ended)) this.noteOpenWait();
+    const { period, stream, lastMessageMs } = this;
+    if (!period.isMeasuring) return;
     this.record.failure(error);
-  }
-
-  /** The wait for the next message would have lasted longer. It counts if it is long already, so that a stall shows. */
-  private noteOpenWait(): void {
-    const { stream, lastMessageMs } = this;
-    const waits = lastMessageMs === undefined ? stream.firstMessages : stream.gaps;
-    const waitMs = this.period.nowMs() - (lastMessageMs ?? this.startMs);
-    // Finding the median is too slow to repeat for each of many streams.
-    const medianMs = stream.mediansMs.get(waits) ?? waits.percentileMs(50);
-    stream.mediansMs.set(waits, medianMs);
-    if (waitMs > medianMs) waits.add(waitMs);
-    if (lastMessageMs === undefined) stream.silent += 1;
-    if (stream.stopped.aborted && stream.longestMs !== undefined) stream.overdue += 1;
+    if (!isStopped(error, period.ended)) return;
+    stream.addOpenWait(period.nowMs() - (lastMessageMs ?? this.startMs), lastMessageMs === undefined);
+    if (this.stopped.aborted && stream.longestMs !== undefined) stream.overdue += 1;
   }
 
   private count(direction: Direction, message: unknown): void {

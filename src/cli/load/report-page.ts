@@ -58,7 +58,7 @@ export function sweepPage(report: SweepReport, course: Course): ReportPage {
       values: steps.map(({ latencyMs }) => latencyMs?.[key] ?? null),
     })),
   };
-  const problems = problemsOf(steps);
+  const problems = problemsOf(report);
   const tables = [
     stepsTable(steps),
     workersTable(report.workers),

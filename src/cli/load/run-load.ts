@@ -83,38 +83,35 @@ class LoadRun {
   }
 
   async run(): Promise<number> {
-    let [startMs, lastStartMs] = [0, 0];
+    let startMs = 0;
     for (const [index, phase] of this.plan.phases.entries()) {
       const schedule = new Schedule(startMs, phase);
       const endMs = await this.follow(schedule);
       const unsent = schedule.countOverdue(endMs);
       this.target.onPhaseEnd?.({ index, endMs, due: schedule.taken + unsent, unsent });
       startMs += phase.durationMs;
-      lastStartMs = schedule.completedMs ?? endMs;
     }
-    if (this.inFlight > 0) await this.waitForCalls(lastStartMs);
+    if (this.inFlight > 0) await this.waitForCalls();
     return this.nowMs();
   }
 
   /** Sends the calls of a phase, and resolves to the time at which it has ended. */
   private async follow(schedule: Schedule): Promise<number> {
     const { clock, signal } = this.target;
+    const { graceMs = Number.POSITIVE_INFINITY } = this.plan;
     this.schedule = schedule;
     while (!signal.aborted) {
       const nowMs = this.nowMs();
       this.tick(schedule, nowMs);
-      if (this.hasEnded(schedule, nowMs)) break;
+      const { endMs, completedMs } = schedule;
+      if (nowMs >= endMs || (completedMs !== undefined && this.inFlight === 0)) break;
+      // Without a duration, the load ends with the start of its last call.
+      if (!Number.isFinite(endMs) && completedMs !== undefined && nowMs >= completedMs + graceMs) this.abandon();
       const waitMs = Math.ceil(schedule.nextEventMs - this.nowMs());
       await clock.sleep(Math.min(Math.max(waitMs, TICK_MS_MIN), TICK_MS_MAX), signal);
     }
     this.schedule = undefined;
     return Math.min(this.nowMs(), schedule.endMs);
-  }
-
-  private hasEnded({ endMs, completedMs }: Schedule, nowMs: number): boolean {
-    if (nowMs >= endMs) return true;
-    const { graceMs = Number.POSITIVE_INFINITY } = this.plan;
-    return completedMs !== undefined && (this.inFlight === 0 || nowMs >= completedMs + graceMs);
   }
 
   private tick(schedule: Schedule, nowMs: number): void {
@@ -163,22 +160,25 @@ class LoadRun {
     });
   }
 
-  private async waitForCalls(lastStartMs: number): Promise<void> {
+  private async waitForCalls(): Promise<void> {
     const { graceMs } = this.plan;
     const { clock, signal } = this.target;
     const idle = new Promise<void>((resolve) => {
       this.onIdle = resolve;
     });
-    if (graceMs === undefined) return await idle;
-    await Promise.race([idle, clock.sleep(Math.max(0, lastStartMs + graceMs - this.nowMs()), signal)]);
-    const error = signal.aborted
-      ? RpcError.of('CANCELLED_BY_CALLER', 'the test was interrupted')
-      : RpcError.of(
-          'DEADLINE',
-          `still running ${graceMs} ms after the end of the load; raise --timeout to wait longer`,
-        );
-    for (const abandon of this.abandonable) abandon(error);
+    if (graceMs !== undefined) {
+      await Promise.race([idle, clock.sleep(graceMs, signal)]);
+      this.abandon();
+    }
     await idle;
+  }
+
+  private abandon(): void {
+    const message = `still running ${this.plan.graceMs} ms after the end of the load; raise --timeout to wait longer`;
+    const error = this.target.signal.aborted
+      ? RpcError.of('CANCELLED_BY_CALLER', 'the test was interrupted')
+      : RpcError.of('DEADLINE', message);
+    for (const fail of this.abandonable) fail(error);
   }
 
   private nowMs(): number {

@@ -1,21 +1,25 @@
 import type { ReportTable } from '../../dashboard/index.js';
 import { formatCount, formatPairs } from '../output/format.js';
 import { formatRate, milliseconds } from './figures.js';
+import type { ErrorCount } from './record.js';
 import type { LoadReport } from './report.js';
 import { errorsTable, eventsTable, type Pair, tableOf, tableText } from './report-text.js';
 import { isBaseline, type SweepResult, type SweepStep } from './sweep.js';
+import { unhandledProblem } from './verdict.js';
 
 /** The result of `--sweep`. `--json` prints it as it is. */
 export interface SweepReport extends SweepResult, Pick<LoadReport, 'method' | 'workers' | 'workerEvents'> {
   readonly timeoutMs: number;
   /** Of each step's measurement. */
   readonly durationMs: number;
+  /** Errors of a script that belong to no iteration. */
+  readonly unhandled?: readonly ErrorCount[] | undefined;
 }
 
 /** The report as readable text. */
 export function formatSweep(report: SweepReport): string {
   const { steps, errors, workerEvents } = report;
-  const notes = [...problemsOf(steps), ...sweepNotes(steps)].join('\n');
+  const notes = [...problemsOf(report), ...sweepNotes(steps)].join('\n');
   if (steps.length === 0) return notes;
   const tables = [eventsTable(workerEvents), errorsTable(errors)].filter(({ rows }) => rows.length > 0);
   const blocks = [formatPairs(sweepSummary(report)), tableText(stepsTable(steps)), chartText(report)];
@@ -35,8 +39,8 @@ export function sweepNotes(steps: readonly SweepStep[]): string[] {
 }
 
 /** The reasons why a sweep has failed. Shed and timed-out calls are expected after the first step. */
-export function problemsOf(steps: readonly SweepStep[]): string[] {
-  const problems: string[] = [];
+export function problemsOf({ steps, unhandled = [] }: Pick<SweepReport, 'steps' | 'unhandled'>): string[] {
+  const problems = unhandled.map(unhandledProblem);
   const [first] = steps;
   if (first !== undefined && !isBaseline(first)) {
     problems.push('Not all calls of the first step succeeded, so recovery was not measured: start with a lower load.');

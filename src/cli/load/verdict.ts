@@ -1,7 +1,7 @@
 import { formatCount } from '../output/format.js';
 import { formatRate, milliseconds, percent, seconds } from './figures.js';
 import { graceMsFor } from './method-record.js';
-import type { LatencyHistogram } from './record.js';
+import type { ErrorCount, LatencyHistogram } from './record.js';
 import type { CallFigures, LoadReport, MethodFigures, ReportParts } from './report.js';
 import { isMet, type Threshold } from './thresholds.js';
 
@@ -35,10 +35,7 @@ export function verdictOf(report: LoadReport, parts: ReportParts, limits: readon
     ...thresholds
       .filter(({ passed }) => !passed)
       .map((each) => `The threshold ${each.threshold} is not met: ${each.measured}.`),
-    ...parts.unhandled.map(
-      ({ count, message }) =>
-        `The script left ${formatCount(count)} errors unhandled; is an await missing? The first: ${message}`,
-    ),
+    ...parts.unhandled.map(unhandledProblem),
   ];
   if (failed > 0 && !isLimited('errors')) {
     failures.push(`${formatCount(failed)} of ${formatCount(sent)} ${unit} failed (${percent(failed / sent)}).`);
@@ -60,6 +57,10 @@ export function verdictWord(hasFailed: boolean, isIncomplete: boolean): Verdict[
   return isIncomplete ? 'incomplete' : 'passed';
 }
 
+export function unhandledProblem({ count, message }: ErrorCount): string {
+  return `The script left ${formatCount(count)} errors unhandled; is an await missing? The first: ${message}`;
+}
+
 export function unitOf({ kind }: Pick<LoadReport, 'kind'>): string {
   return kind === 'script' ? 'iterations' : 'calls';
 }
@@ -78,14 +79,19 @@ function hasResults(report: LoadReport): boolean {
 function cutsOf(report: LoadReport, { plan, record, methods, wasInterrupted }: ReportParts): string[] {
   if (wasInterrupted) return [`The test was interrupted after ${seconds(report.durationMs)}.`];
   const cuts: string[] = [];
+  // Without such an event, a feed that is silent may have nothing to send.
+  const hasLostWorker = report.workerEvents.some(({ event }) => event === 'left' || event === 'stopped responding');
   for (const [method, { stream }] of methods) {
-    if (!stream?.overdue) continue;
-    cuts.push(
-      `${formatCount(stream.overdue)} streams of ${method} did not finish in time, although others did, and are missing from the latencies. --timeout sets how long a stream may take.`,
-    );
+    if (stream?.overdue) {
+      cuts.push(
+        `${formatCount(stream.overdue)} streams of ${method} did not finish in time, although others did, and are missing from the latencies. --timeout sets how long a stream may take.`,
+      );
+    } else if (stream?.stalled && hasLostWorker) {
+      cuts.push(`A worker was lost, and ${formatCount(stream.stalled)} streams of ${method} were stalled at the end.`);
+    }
   }
   const hasOutlier = report.calls > 0 && record.stoppedAfterMs > graceMsFor(report.latencyMs.max);
-  if (hasOutlier && cuts.length === 0 && !methodsOf(report).some(isEndless)) {
+  if (hasOutlier && !methodsOf(report).some(({ stream, stopped }) => stream !== undefined && stopped > 0)) {
     cuts.push(
       `An iteration was stopped after ${seconds(record.stoppedAfterMs)}, much later than any other ended, and is missing from the latencies. Pass the signal only to work that has no end.`,
     );

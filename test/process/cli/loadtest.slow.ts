@@ -92,7 +92,8 @@ describe('flotilla loadtest', () => {
   });
 
   it('warns of unsent calls on both outputs, and fails for them with a threshold', async () => {
-    const args = 'app.nap --input 300 --rate 100 --duration 0.2 --concurrency 1';
+    sandbox.file('nap.jsonl', '1500');
+    const args = 'app.nap --input-file nap.jsonl --rate 100 --duration 0.2 --concurrency 1';
     const { code, stdout, stderr } = await sandbox.run(['loadtest', ...args.split(' '), '--json']);
     expect([code, JSON.parse(stdout).verdict]).to.deep.equal([0, 'incomplete']);
     expect(stderr).to.include('INCOMPLETE: 19 of 20 calls (95 %) were never sent');
@@ -153,6 +154,21 @@ describe('flotilla loadtest', () => {
     ]);
     const failed = methods.map(({ method, failed }) => `${method} ${failed}`);
     expect(failed).to.deep.equal(['app.fail/all 2', 'app.fail/submit 0', 'app.fail/wait 2', 'app.quiet 0']);
+  });
+
+  it('lets an iteration open a stream long after the load, and takes a feed for endless although readers left it', async () => {
+    const flag = script(`
+      import { setTimeout as sleep } from 'node:timers/promises';
+      export default async (client, { iteration }) => {
+        const open = (name) => client.serverStream({ name, definition: { kind: 'serverStream' } }, {});
+        if (iteration === 0) for await (const _ of open('app.feed'));
+        for await (const _ of open('app.feed')) break;
+        for await (const _ of open('app.three'));
+        await sleep(3_500);
+        for await (const _ of open('app.three'));
+      };`);
+    const report = await test(`${flag} --concurrency 2 --duration 2`);
+    expect(report).to.include({ calls: 1, stopped: 1, verdict: 'passed' });
   });
 
   it('does not pass if a stream hangs although others finish', async () => {

@@ -136,6 +136,9 @@ describe('the figures of streams', () => {
         stream.fail(RpcError.of('CANCELLED_BY_CALLER', 'stopped'));
       };
       const { thresholds } = await simulate({ concurrency: 6 }, stalling, `${figure}.max<1s`);
+      expect((await simulate({ concurrency: 6 }, stalling)).verdict).to.equal('passed');
+      const lost = await simulate({ concurrency: 6 }, stalling, undefined, [{ atMs: 1, worker: 'w1', event: 'left' }]);
+      expect(lost.problems).to.deep.equal(['A worker was lost, and 1 streams of a.b were stalled at the end.']);
       expect(thresholds[0]?.value).to.be.closeTo(10_001, 10);
     });
   }

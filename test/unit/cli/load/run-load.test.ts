@@ -167,7 +167,10 @@ describe('the iterations of a script', () => {
   it('get that period from the start of the last of a fixed number', async () => {
     const counted = { ...plan, calls: 3, durationMs: Number.POSITIVE_INFINITY };
     const { record, outcome } = await trial(counted, (call) => (call === 1 ? 1e9 : 500));
-    expect([record.calls, record.failed, outcome.elapsedMs]).to.deep.equal([2, 1, 1_500]);
+    expect([record.calls, record.failed]).to.deep.equal([2, 1]);
+    expect(outcome.elapsedMs).to.be.within(1_500, 1_520);
+    const limited = await trial({ ...counted, durationMs: 5_000 }, () => 4_000);
+    expect(limited.record.calls).to.equal(2);
   });
 
   it('are stopped, and do not fail, when the test is interrupted', async () => {

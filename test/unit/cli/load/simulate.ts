@@ -5,7 +5,7 @@ import { createReport } from '../../../../src/cli/load/report.js';
 import { TestPeriod } from '../../../../src/cli/load/test-period.js';
 import { thresholdList } from '../../../../src/cli/load/thresholds.js';
 import { verdictOf } from '../../../../src/cli/load/verdict.js';
-import { WorkerLog } from '../../../../src/cli/load/worker-log.js';
+import { type WorkerEvent, WorkerLog } from '../../../../src/cli/load/worker-log.js';
 import { FakeLoadClock } from './fake-clock.js';
 
 /** Handles the call with this number, which counts from 1. */
@@ -17,7 +17,12 @@ export type Service = (
 ) => Promise<unknown>;
 
 /** Tests a service in virtual time, by default with 64 callers or a rate for 10 s, and returns the report. */
-export async function simulate(given: Partial<TestPlan>, service: Service, thresholds?: string) {
+export async function simulate(
+  given: Partial<TestPlan>,
+  service: Service,
+  thresholds?: string,
+  events: WorkerEvent[] = [],
+) {
   const { ratePerSecond } = given;
   const plan = { concurrency: ratePerSecond ? 4_096 : 64, durationMs: 10_000, ratePerSecond, ...given };
   const clock = new FakeLoadClock();
@@ -48,6 +53,7 @@ export async function simulate(given: Partial<TestPlan>, service: Service, thres
     wasInterrupted: false,
     unhandled: [],
   };
+  parts.workers.events.push(...events);
   const figures = createReport(parts);
   return { ...figures, ...verdictOf(figures, parts, thresholds === undefined ? [] : thresholdList(thresholds)) };
 }

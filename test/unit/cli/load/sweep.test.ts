@@ -24,7 +24,7 @@ async function sweep(loads: string, { sheds = true, workMs = 50, concurrency = 1
   const result = await clock.run(runSweep(plan, target));
   return {
     text: formatSweep({ method: 'a.b', workers: {}, workerEvents: [], ...plan, ...result }),
-    problems: problemsOf(result.steps),
+    problems: problemsOf(result),
     ...result,
   };
 }
