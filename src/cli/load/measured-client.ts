@@ -10,7 +10,8 @@ import {
   messagesOf,
   withMessages,
 } from '../../rpc/index.js';
-import { type MeasuredStream, MethodRecord } from './method-record.js';
+import { MethodRecord } from './method-record.js';
+import type { MeasuredStream } from './stream-record.js';
 import type { TestPeriod } from './test-period.js';
 
 export interface CallDefaults {

@@ -1,7 +1,8 @@
 /** The figures of a test with a constant load. */
 import type { Measurement, TestPlan } from './measure-load.js';
-import type { Direction, MethodRecord, StreamRecord } from './method-record.js';
+import type { MethodRecord } from './method-record.js';
 import type { ErrorCount, Latencies, LoadRecord } from './record.js';
+import type { Direction, StreamRecord } from './stream-record.js';
 import type { WorkerEvent, WorkerLog } from './worker-log.js';
 import type { Workload } from './workload.js';
 

@@ -1,8 +1,8 @@
 import { formatCount } from '../output/format.js';
 import { formatRate, milliseconds, percent, seconds } from './figures.js';
-import { graceMsFor } from './method-record.js';
 import type { ErrorCount, LatencyHistogram } from './record.js';
 import type { CallFigures, LoadReport, MethodFigures, ReportParts } from './report.js';
+import { graceMsFor } from './stream-record.js';
 import { isMet, type Threshold } from './thresholds.js';
 
 /** Whether a test has passed. `--json` prints it with the report. */

@@ -312,6 +312,7 @@ const MISSES_MAX = 4;
 function zoneOf(record: WorkerRecord): string | undefined {
   return Object.hasOwn(record.tags, 'zone') ? record.tags.zone : undefined;
 }
+
 /**
  * A handshake may take as long as a connected worker may be silent before it is suspected: about a second. The unary
  * calls that wait for it then move to a worker that is already connected.
