@@ -34,7 +34,7 @@ export interface Measurement {
 
 /** Runs a test with a constant load. Resolves when the last call has ended. */
 export async function measureLoad(plan: TestPlan, target: TestTarget): Promise<Measurement> {
-  const { concurrency, ratePerSecond, durationMs, calls, warmupMs = 0, graceMs } = plan;
+  const { concurrency, ratePerSecond, durationMs, calls = Number.POSITIVE_INFINITY, warmupMs = 0, graceMs } = plan;
   const { call, clock, signal, record } = target;
   const measured = { ratePerSecond, durationMs, calls };
   const phases = warmupMs === 0 ? [measured] : [{ ratePerSecond, durationMs: warmupMs }, measured];
@@ -43,7 +43,7 @@ export async function measureLoad(plan: TestPlan, target: TestTarget): Promise<M
   const lengthMs = (due: number, endMs: number): number =>
     ratePerSecond === undefined ? Math.max(0, endMs - warmupMs) : (1_000 * due) / ratePerSecond;
   // A fixed number of calls is a load until the last has started and most have ended. The others may be stragglers.
-  const callsOfLoad = calls && Math.max(calls - concurrency, LOAD_SHARE * calls);
+  const callsOfLoad = Math.max(calls - concurrency, LOAD_SHARE * calls);
   let [loadMs, unsent] = [0, 0];
   const onEnd = (ended: RunCall): void => {
     throughput.add(ended);
@@ -53,7 +53,7 @@ export async function measureLoad(plan: TestPlan, target: TestTarget): Promise<M
     if (ended.outcome !== 'successful' && ended.endMs >= warmupMs)
       record.failure(ended.error, ended.endMs - ended.startMs);
     else if (isMeasured) record.success(ended.endMs - ended.startMs);
-    if (calls && callsOfLoad && record.ended >= callsOfLoad) throughput.setLoad(lengthMs(calls, ended.endMs));
+    if (record.ended >= callsOfLoad) throughput.setLoad(lengthMs(calls, ended.endMs));
   };
   const totalMs = await runLoad(
     { phases, concurrency, graceMs },

@@ -13,7 +13,7 @@ export interface LoadPlan {
   readonly skipsWhenFull?: boolean;
   /**
    * For calls that have no timeout: how long after the end of the load they are abandoned, or immediately if the signal is
-   * aborted. By default, the run waits for all calls.
+   * aborted. A phase without a duration abandons them once it has started no call for this long. By default, the run waits for all calls.
    */
   readonly graceMs?: number | undefined;
 }
@@ -103,10 +103,10 @@ class LoadRun {
     while (!signal.aborted) {
       const nowMs = this.nowMs();
       this.tick(schedule, nowMs);
-      const { endMs, completedMs } = schedule;
-      if (nowMs >= endMs || (completedMs !== undefined && this.inFlight === 0)) break;
-      // Without a duration, the load ends with the start of its last call.
-      if (!Number.isFinite(endMs) && completedMs !== undefined && nowMs >= completedMs + graceMs) this.abandon();
+      if (nowMs >= schedule.endMs || (schedule.isComplete && this.inFlight === 0)) break;
+      // Without a duration, nothing else would end calls that hang.
+      const isStuck = !Number.isFinite(schedule.endMs) && nowMs >= schedule.lastTakenMs + graceMs;
+      if (isStuck) this.abandon('the latest iteration began');
       const waitMs = Math.ceil(schedule.nextEventMs - this.nowMs());
       await clock.sleep(Math.min(Math.max(waitMs, TICK_MS_MIN), TICK_MS_MAX), signal);
     }
@@ -168,13 +168,13 @@ class LoadRun {
     });
     if (graceMs !== undefined) {
       await Promise.race([idle, clock.sleep(graceMs, signal)]);
-      this.abandon();
+      this.abandon('the end of the load');
     }
     await idle;
   }
 
-  private abandon(): void {
-    const message = `still running ${this.plan.graceMs} ms after the end of the load; raise --timeout to wait longer`;
+  private abandon(since: string): void {
+    const message = `still running ${this.plan.graceMs} ms after ${since}; raise --timeout to wait longer`;
     const error = this.target.signal.aborted
       ? RpcError.of('CANCELLED_BY_CALLER', 'the test was interrupted')
       : RpcError.of('DEADLINE', message);

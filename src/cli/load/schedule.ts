@@ -18,8 +18,8 @@ export class Schedule {
   readonly endMs: number;
   /** The number of calls that {@link take} has returned. */
   taken = 0;
-  /** When the last of a fixed number of calls was taken. */
-  completedMs: number | undefined;
+  /** When the latest call was taken, or else the phase began. */
+  lastTakenMs: number;
   private readonly startMs: number;
   private readonly intervalMs: number | undefined;
   private readonly calls: number;
@@ -27,6 +27,7 @@ export class Schedule {
 
   constructor(startMs: number, { ratePerSecond, durationMs, calls = Number.POSITIVE_INFINITY }: LoadPhase) {
     this.startMs = startMs;
+    this.lastTakenMs = startMs;
     this.endMs = startMs + durationMs;
     this.intervalMs = ratePerSecond === undefined ? undefined : 1_000 / ratePerSecond;
     this.calls = calls;
@@ -37,6 +38,11 @@ export class Schedule {
 
   get isOpenLoop(): boolean {
     return this.intervalMs !== undefined;
+  }
+
+  /** Whether the phase has a fixed number of calls, and all have been taken. */
+  get isComplete(): boolean {
+    return this.taken === this.calls;
   }
 
   /** When the next call of an open loop is due, or else the phase ends. */
@@ -50,7 +56,7 @@ export class Schedule {
     const dueMs = this.isOpenLoop ? this.nextEventMs : nowMs;
     if (this.taken === this.count || dueMs > nowMs || dueMs >= this.endMs) return undefined;
     this.taken += 1;
-    if (this.taken === this.calls) this.completedMs = nowMs;
+    this.lastTakenMs = nowMs;
     return dueMs;
   }
 

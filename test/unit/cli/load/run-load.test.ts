@@ -173,6 +173,12 @@ describe('the iterations of a script', () => {
     expect(limited.record.calls).to.equal(2);
   });
 
+  it('do not block a fixed number if all callers hang', async () => {
+    const counted = { ...plan, calls: 5, durationMs: Number.POSITIVE_INFINITY };
+    const { record } = await trial(counted, (call) => (call <= 2 ? 60_000 : 1));
+    expect([record.calls, record.failed]).to.deep.equal([3, 2]);
+  });
+
   it('are stopped, and do not fail, when the test is interrupted', async () => {
     const abort = new AbortController();
     const interrupting = (call: number) => {
