@@ -16,7 +16,7 @@ export {
 export { assert, unreachable } from './assert.js';
 export type { Brand } from './brand.js';
 export { brandClass } from './brand-class.js';
-export { BlockPool, BlockPools } from './bytes/block-pool.js';
+export { BLOCK_HEADROOM_BYTES, blocks } from './bytes/block-pool.js';
 export {
   BYTE_LIST_HEAD_BYTES,
   byteListCount,

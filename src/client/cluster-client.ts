@@ -84,8 +84,11 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     this.director = new CurrentDirector(deps.watcher, deps.route, deps.env);
     this.admin = new ClusterAdmin(this.director);
     this.lifetime = { clock: deps.env.clock, ended: this.closed.signal, closeUnreadInput: deps.env.closeUnreadInput };
-    this.invoke = capturingChain<ClusterCallOptions>(this.lifetime, deps.interceptors, (request) =>
-      this.dispatch(request),
+    this.invoke = capturingChain<ClusterCallOptions>(
+      this.lifetime,
+      deps.interceptors,
+      (request) => this.dispatch(request),
+      isWorkerUnary,
     );
   }
 
@@ -231,10 +234,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
       let checked = options === undefined ? undefined : CALL_OPTIONS.read(options);
       if (shardOf !== undefined) checked = withShard(shardOf, input, checked);
       if (isIntercepted) return this.invoke({ method, input, options: checked ?? {} }) as Promise<unknown>;
-      const message = beginCapture(input, method);
-      const result = new ClusterCall(this.env, method, message, checked).start();
-      endCapture(message);
-      return result;
+      return this.startUnary(method, input, checked);
     } catch (error) {
       return Promise.reject(operationErrorFrom(error));
     }
@@ -354,8 +354,19 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     const { method, input, options } = request;
     const { kind, isServedByDirectors } = method.definition;
     if (isServedByDirectors === true) return this.director.leader(method, input, options);
-    if (kind === 'unary') return new ClusterCall(this.env, method, input, options).start();
+    if (kind === 'unary') return this.startUnary(method, input, options);
     return (kind === 'clientStream' ? streamReply : streamReplies)(this.env, request);
+  }
+
+  private startUnary(method: MethodRef, input: unknown, options: ClusterCallOptions | undefined): Promise<unknown> {
+    try {
+      const message = beginCapture(input, method);
+      const result = new ClusterCall(this.env, method, message, options).start();
+      endCapture(message);
+      return result;
+    } catch (error) {
+      return Promise.reject(operationErrorFrom(error));
+    }
   }
 
   /** Interceptors see the submits of jobs, so that the headers that they add reach the handler. */
@@ -379,6 +390,10 @@ function withFilter(options: ClusterCallOptions | undefined, filter: string | un
   const checked = CALL_OPTIONS.read(options);
   if (filter === undefined || filter === null) return checked;
   return Object.assign(checked, { filter: CALL_OPTIONS.argument('filter', filter) });
+}
+
+function isWorkerUnary({ definition }: MethodRef): boolean {
+  return definition.kind === 'unary' && definition.isServedByDirectors !== true;
 }
 
 function kindMismatch({ name, definition }: MethodRef): RpcError {

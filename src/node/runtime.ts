@@ -1,4 +1,5 @@
 import {
+  blocks,
   type ChainExpiry,
   type Clock,
   certifies,
@@ -82,6 +83,8 @@ export interface NodeRuntime {
   readonly flushSessions?: () => void;
   /** Stops the certificate expiry warnings. */
   readonly stopWarnings?: () => void;
+  /** Ends the node's use of the process's pool of blocks. @internal */
+  readonly leavePool?: () => void;
 }
 
 export interface NodeOptions {
@@ -169,12 +172,16 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
       quic === undefined || settings.network.isolation === 'streams'
         ? undefined
         : await createQuicEndpoint({ ...common, listen: bulkListen, transport: transport.bulk, trafficClass: 'bulk' });
-    return { ...runtime, bulkEndpoint, stopWarnings: startExpiryWarnings(warnings) };
+    const leavePool = blocks.join({ clock: systemClock, spareBytesMax: buffers.bytesMax * SPARE_SHARE });
+    return { ...runtime, bulkEndpoint, stopWarnings: startExpiryWarnings(warnings), leavePool };
   } catch (error) {
     await endpoint.close();
     throw error;
   }
 }
+
+/** The spare blocks that the process may keep, relative to the node's buffer memory. */
+const SPARE_SHARE = 0.5;
 
 /** These options are validated later, by the modules that use them. */
 function portsOf(listeners: NodeOptions['otherListeners'] = []): number[] {
@@ -236,6 +243,7 @@ export function channelPool(runtime: NodeRuntime, settings: Parameters<typeof ch
 export async function closeSockets(runtime: NodeRuntime, reason: string): Promise<void> {
   runtime.stopWarnings?.();
   await Promise.all([runtime.endpoint.close(reason), runtime.bulkEndpoint?.close(reason)]);
+  runtime.leavePool?.();
   runtime.flushSessions?.();
 }
 

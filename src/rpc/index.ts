@@ -60,6 +60,7 @@ export {
   encodeFor,
   endCapture,
   isSmallMessage,
+  releaseCapture,
   restoreMessage,
 } from './messages/encoding.js';
 export { BackgroundCompressor, type CompressionPolicy, readPayload } from './messages/payload.js';

@@ -1,15 +1,8 @@
 import { assert } from '../assert.js';
-import { BlockPools } from './block-pool.js';
+import { blocks } from './block-pool.js';
 
 /** A stream keeps its own block up to this size. Larger ones come from the pool, and return to it when they are empty. */
 const OWN_BYTES_MAX = 64 * 1024;
-const pools = new BlockPools([
-  // Hundreds of streams may each hold one chunk of 64 KiB and its frame header.
-  [128 * 1024, 16],
-  [1024 * 1024, 8],
-  [2 * 1024 * 1024, 2],
-  [4 * 1024 * 1024, 2],
-]);
 
 /**
  * The unsent bytes of a stream, in one contiguous block:
@@ -78,7 +71,7 @@ export class SendBuffer {
     this.start = 0;
     this.end = 0;
     if (this.bytes === this.own) return;
-    pools.release(this.bytes);
+    blocks.release(this.bytes);
     this.bytes = this.own;
   }
 
@@ -95,16 +88,14 @@ export class SendBuffer {
 
   private moveTo(block: Buffer): void {
     this.bytes.copy(block, 0, this.start, this.end);
-    if (this.bytes !== this.own) pools.release(this.bytes);
+    if (this.bytes !== this.own) blocks.release(this.bytes);
     if (block.length <= OWN_BYTES_MAX) this.own = block;
     this.bytes = block;
   }
 }
 
-/** Returns a block for `size` bytes that is at least twice the size of the current one. */
+/** Returns a block for `size` bytes. Its size is a power of two, so that a buffer that grows is copied only a few times. */
 function blockFor(size: number, currentBytes: number): Buffer {
-  let capacity = 2 * currentBytes;
-  while (capacity < size) capacity *= 2;
-  if (capacity <= OWN_BYTES_MAX) return Buffer.allocUnsafeSlow(capacity);
-  return pools.acquire(capacity) ?? Buffer.allocUnsafeSlow(capacity);
+  const capacity = 2 ** Math.ceil(Math.log2(Math.max(size, currentBytes + 1)));
+  return capacity <= OWN_BYTES_MAX ? Buffer.allocUnsafeSlow(capacity) : blocks.acquire(capacity);
 }

@@ -5,6 +5,7 @@ import {
   LANE_PAYLOAD_MAX,
   MethodCalls,
   type MethodRef,
+  releaseCapture,
 } from '../../rpc/index.js';
 import type { TrafficClass } from '../../transport/index.js';
 import type { RemoteWorker, UnaryAttempt } from '../workers/remote-worker.js';
@@ -19,6 +20,7 @@ import { recordFailure, recordSuccess } from './outcomes.js';
  */
 export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
   listIndex = -1;
+  /** A result of `beginCapture`, which the call releases. */
   readonly input: unknown;
   /** Where the main attempt is running, if it is. */
   worker: RemoteWorker | undefined = undefined;
@@ -98,8 +100,7 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
     if (this.isSettled) return;
     this.isSettled = true;
     this.statistics().succeeded(this.options?.priority ?? 'data', succeededMs - this.startedAtMs);
-    this.stopHedging?.();
-    this.settleWith(value);
+    this.end(value);
   }
 
   private sendFirst(): void {
@@ -153,8 +154,14 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
     this.isSettled = true;
     const durationMs = this.env.clock.nowMs() - this.startedAtMs;
     this.statistics().failed(this.options?.priority ?? 'data', RpcError.from(error), durationMs);
+    this.end(rejectAtCaller(error));
+  }
+
+  private end(result: unknown): void {
     this.stopHedging?.();
-    this.settleWith(rejectAtCaller(error));
+    // An attempt that outlives the call may yet send the input, so its memory is then left to the garbage collector.
+    if (this.worker === undefined && this.lazyExtras === undefined) releaseCapture(this.input);
+    this.settleWith(result);
   }
 
   private statistics(): MethodCalls {

@@ -24,14 +24,18 @@ import type { CallerLifetime } from './retry-wait.js';
 /**
  * Returns the entry point for calls that go through `interceptors`. `start` receives validated options and an encoded
  * input. If either is invalid, the call fails without reaching it.
+ *
+ * @param capturesItself the methods whose input `start` receives as a value, because their calls own the memory of its encoding
  */
 export function capturingChain<Options extends CallOptions>(
   caller: CallerLifetime,
   interceptors: readonly ClientInterceptor<Options>[],
   start: ClientInvoke<Options>,
+  capturesItself?: (method: MethodRef) => boolean,
 ): ClientInvoke<Options> {
-  const send = withPreparedInput<Options>(captureInput, (request) =>
-    start(request.method.lacksRequest === true ? withInputForm(request) : request),
+  const send = withPreparedInput<Options>(
+    (method, input) => (capturesItself?.(method) === true ? input : captureInput(method, input)),
+    (request) => start(request.method.lacksRequest === true ? withInputForm(request) : request),
   );
   const innermost: ClientInvoke<Options> = (request) => ownStream(caller, request, send);
   if (interceptors.length === 0) return innermost;

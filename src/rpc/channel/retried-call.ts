@@ -1,5 +1,6 @@
 import { Attempts, type Clock, type Random, type RpcError, type Settle, type Wait } from '../../base/index.js';
 import { type CallOptions, isIdempotent, type MethodRef } from '../caller.js';
+import { releaseCapture } from '../messages/encoding.js';
 import { isQueueTimeout } from '../overload/errors.js';
 import { QueueBudget } from '../queue-budget.js';
 import { watchSignals } from './call.js';
@@ -27,6 +28,7 @@ export interface RetryHost {
 
 export interface RetriedCallRequest {
   readonly method: MethodRef;
+  /** A result of `beginCapture`, which the call releases. */
   readonly input: unknown;
   readonly options: CallOptions | undefined;
   readonly deadlineMs: number;
@@ -56,6 +58,7 @@ export class RetriedCall implements Settle {
 
   resolve(value: unknown): void {
     this.host.retry.budget.deposit();
+    releaseCapture(this.request.input);
     this.request.settle.resolve(value);
   }
 
@@ -93,6 +96,7 @@ export class RetriedCall implements Settle {
   }
 
   private giveUp(error: RpcError): void {
+    releaseCapture(this.request.input);
     this.request.settle.reject(error);
     this.host.onEnd();
   }

@@ -73,7 +73,7 @@ export class CompleteRpcChannel implements Caller {
     const interceptors = options.interceptors ?? [];
     this.hasInterceptors = interceptors.length > 0;
     const lifetime = { clock: options.clock, ended: this.closed.signal, closeUnreadInput: options.closeUnreadInput };
-    this.invoke = capturingChain(lifetime, interceptors, (request) => this.dispatch(request));
+    this.invoke = capturingChain(lifetime, interceptors, (request) => this.dispatch(request), isUnary);
   }
 
   get state(): ChannelState {
@@ -255,11 +255,7 @@ export class CompleteRpcChannel implements Caller {
   unary(method: MethodRef, input: unknown, options?: CallOptions): Promise<unknown> {
     if (this.hasInterceptors) return this.invoke({ method, input, options: options ?? {} }) as Promise<unknown>;
     try {
-      const checked = options === undefined ? undefined : CALL_OPTIONS.read(options);
-      const message = beginCapture(input, method);
-      const result = this.unaryWithRetry(method, message, checked);
-      endCapture(message);
-      return result;
+      return this.unaryWithRetry(method, input, options === undefined ? undefined : CALL_OPTIONS.read(options));
     } catch (error) {
       return Promise.reject(operationErrorFrom(error));
     }
@@ -357,13 +353,21 @@ export class CompleteRpcChannel implements Caller {
     }
   }
 
-  private unaryWithRetry(method: MethodRef, input: unknown, given: CallOptions | undefined): Promise<unknown> {
+  private unaryWithRetry(method: MethodRef, value: unknown, given: CallOptions | undefined): Promise<unknown> {
+    let input: unknown;
+    try {
+      input = beginCapture(value, method);
+    } catch (error) {
+      return Promise.reject(operationErrorFrom(error));
+    }
     const options = withQueueBudget(method, given, this.options.clock);
     const deadlineMs = this.admission.deadlineOf(options);
-    return new Promise((resolve) => {
+    const result = new Promise((resolve) => {
       const settle = { resolve, reject: (error: RpcError) => resolve(rejectAtCaller(error)) };
       new RetriedCall(this.retries, { method, input, options, deadlineMs, settle }).start();
     });
+    endCapture(input);
+    return result;
   }
 
   private attempt(
@@ -414,6 +418,10 @@ export class CompleteRpcChannel implements Caller {
       this.streams.unary(current, method, input, options, ownMs, settle);
     } else if (!this.streams.tryOnBulkConnection(current, method, input, options, deadlineMs, settle)) proceed();
   }
+}
+
+function isUnary({ definition }: MethodRef): boolean {
+  return definition.kind === 'unary';
 }
 
 /** The weight of a new sample in the mean latency. */

@@ -1,6 +1,6 @@
 /** Chooses the format of a call's inputs and outputs, and keeps them encoded until they are sent. */
 import { INTERNAL_PREFIX } from '../service.js';
-import { CapturedMessage, type EncodedMessage } from '../wire/captured-message.js';
+import { CapturedMessage, type EncodedMessage, type MessageMemory } from '../wire/captured-message.js';
 import { DIALECT, type Dialect } from '../wire/marks.js';
 import { countedBytes, decodeMessage, encodeMessage, encodeTranslated } from '../wire/message.js';
 import { packedSizeMax } from '../wire/packed-format.js';
@@ -65,10 +65,15 @@ function tryPacking(value: unknown, method: NamedMethod): EncodedMessage | undef
  * @throws RpcError as {@link encodeMessage}
  */
 export function captureMessage(value: unknown, method: NamedMethod, name = 'input'): unknown {
-  const message = beginCapture(value, method, name);
+  const message = capture(value, method, name, 'collected');
   // A message that was already captured is ended by whoever began its capture.
   if (message !== value) endCapture(message);
   return message;
+}
+
+function capture(value: unknown, method: NamedMethod, name: string, memory: MessageMemory): unknown {
+  if (typeof value !== 'object' || value === null || value instanceof CapturedMessage) return value;
+  return new CapturedMessage(tryPacking(value, method) ?? encodeMessage(value, name), memory);
 }
 
 /** Returns the value of a result of {@link captureMessage}, or a value that was never captured. */
@@ -80,9 +85,8 @@ export function restoreMessage(message: unknown): unknown {
 
 /** Like {@link captureMessage}, for many messages that arrive slowly. Each small one would otherwise keep another slab alive. */
 export function captureUnshared(value: unknown, method: NamedMethod): unknown {
-  if (typeof value !== 'object' || value === null || value instanceof CapturedMessage) return value;
-  const message = new CapturedMessage(tryPacking(value, method) ?? encodeMessage(value, 'input'), false);
-  message.detach();
+  const message = capture(value, method, 'input', 'unshared');
+  if (message !== value) endCapture(message);
   return message;
 }
 
@@ -112,13 +116,20 @@ export function isSmallMessage(message: unknown, bytesMax: number): boolean {
   return capturedBytes(message) <= bytesMax;
 }
 
-/** The first half of {@link captureMessage}, for the hot path. The message may be sent before {@link endCapture}. */
-export function beginCapture(value: unknown, method: NamedMethod, name = 'input'): unknown {
-  if (typeof value !== 'object' || value === null || value instanceof CapturedMessage) return value;
-  return new CapturedMessage(tryPacking(value, method) ?? encodeMessage(value, name));
+/**
+ * The first half of {@link captureMessage}, for the input of one unary call. The message may be sent before {@link endCapture}.
+ * The call owns it: it passes it only to its attempts, and calls {@link releaseCapture} when they have all ended.
+ */
+export function beginCapture(value: unknown, method: NamedMethod): unknown {
+  return capture(value, method, 'input', 'pooled');
 }
 
 /** Must follow {@link beginCapture} synchronously. */
 export function endCapture(message: unknown): void {
   if (message instanceof CapturedMessage) message.detach();
+}
+
+/** Frees the memory of a result of {@link beginCapture}, which must not be sent again. */
+export function releaseCapture(message: unknown): void {
+  if (message instanceof CapturedMessage) message.release();
 }

@@ -1,5 +1,6 @@
-import { isDate, LIMITS, typeOf } from '../../base/index.js';
+import { blocks, isDate, LIMITS, typeOf } from '../../base/index.js';
 import type { EncodedMessage } from '../wire/captured-message.js';
+import { EncoderBlock } from '../wire/encoder-block.js';
 import { DIALECT, MARK } from '../wire/marks.js';
 import {
   EXTENSION_TYPE,
@@ -21,8 +22,9 @@ import { collectionWeight, numberKeyWeight, objectWeight, WEIGHT } from '../wire
  */
 export function encodePacked(value: object): EncodedMessage | undefined {
   // A getter may send another message, which then finds no buffer and allocates its own.
-  const borrowed = idleScratch ?? new Scratch(SCRATCH_BYTES);
+  const borrowed = idleScratch ?? new Scratch(Buffer.allocUnsafeSlow(SCRATCH_BYTES));
   idleScratch = undefined;
+  lastBlock.release();
   const encoder = new PackedEncoder(borrowed);
   try {
     return encoder.encode(value);
@@ -30,7 +32,9 @@ export function encodePacked(value: object): EncodedMessage | undefined {
     // A getter or a proxy has thrown.
     return undefined;
   } finally {
-    idleScratch = encoder.scratch.bytes.length <= SCRATCH_RETAIN_BYTES ? encoder.scratch : borrowed;
+    const isRetained = encoder.scratch.bytes.length <= SCRATCH_RETAIN_BYTES;
+    idleScratch = isRetained ? encoder.scratch : borrowed;
+    if (!isRetained) lastBlock.hold(encoder.scratch.bytes);
   }
 }
 
@@ -38,15 +42,16 @@ class Scratch {
   readonly bytes: Buffer;
   readonly view: DataView;
 
-  constructor(size: number) {
-    this.bytes = Buffer.allocUnsafeSlow(size);
-    this.view = new DataView(this.bytes.buffer, this.bytes.byteOffset, size);
+  constructor(bytes: Buffer) {
+    this.bytes = bytes;
+    this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   }
 }
 
 let idleScratch: Scratch | undefined;
+const lastBlock = new EncoderBlock();
 const SCRATCH_BYTES = 16 * 1024;
-/** A buffer that grew beyond this is dropped, so that one large message does not stay in memory. */
+/** A buffer that grew beyond this returns to the pool, so that one large message does not stay in memory. */
 const SCRATCH_RETAIN_BYTES = 1024 * 1024;
 /** Space for any scalar, or for a mark and a header. */
 const HEAD_BYTES_MAX = 16;
@@ -56,6 +61,8 @@ type Fields = Readonly<Record<string, unknown>>;
 /** Writes one message in one pass. A method that returns a boolean returns whether its value can be packed. */
 class PackedEncoder {
   scratch: Scratch;
+  /** Whether `scratch` is a block that this encoder has acquired. */
+  private hasGrown = false;
   private at: number = OFFSET.VALUE;
   private text = '';
   private readonly shapes: Shape[] = [];
@@ -316,9 +323,11 @@ class PackedEncoder {
   }
 
   private grow(sizeMin: number): void {
-    const grown = new Scratch(Math.ceil(1.5 * sizeMin));
-    this.scratch.bytes.copy(grown.bytes, 0, 0, this.at);
-    this.scratch = grown;
+    const grown = blocks.acquire(Math.ceil(1.5 * sizeMin));
+    this.scratch.bytes.copy(grown, 0, 0, this.at);
+    if (this.hasGrown) blocks.release(this.scratch.bytes);
+    this.scratch = new Scratch(grown);
+    this.hasGrown = true;
   }
 }
 

@@ -106,12 +106,23 @@ export function frameBytes(payload: Payload): number {
   return FRAME_HEADER_BYTES + (payload instanceof Uint8Array ? payload.length : encodedBytes(payload));
 }
 
-/** Returns a payload that depends neither on the encoder's buffer nor on the sender's value. */
-export function copyPayload(payload: Payload): Payload {
-  if (payload instanceof Uint8Array) return payload;
-  const copy = payload instanceof CapturedMessage ? payload : new CapturedMessage(payload);
-  copy.detach();
-  return copy;
+/** A payload that depends neither on the encoder's buffer nor on the sender's value, and so can wait. */
+export class PayloadCopy {
+  readonly payload: Payload;
+  /** `undefined` if the original could wait already. That has another owner. */
+  private readonly own: CapturedMessage | undefined;
+
+  constructor(original: Payload) {
+    const canWait = original instanceof Uint8Array || original instanceof CapturedMessage;
+    this.own = canWait ? undefined : new CapturedMessage(original, 'pooled');
+    this.payload = this.own ?? original;
+    if (this.payload instanceof CapturedMessage) this.payload.detach();
+  }
+
+  /** Call it when the payload has been written. */
+  release(): void {
+    this.own?.release();
+  }
 }
 
 /** The declared size of the message in a payload, after decompression. {@link readPayload} rejects larger ones. */

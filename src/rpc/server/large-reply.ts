@@ -3,7 +3,7 @@ import type { Stream } from '../../transport/index.js';
 import type { FlowControl } from '../messages/flow/flow-control.js';
 import type { OutgoingMessage, SendQueue } from '../messages/flow/send-queue.js';
 import { StreamSender } from '../messages/flow/stream-sender.js';
-import { copyPayload, type Payload } from '../messages/payload.js';
+import { type Payload, PayloadCopy } from '../messages/payload.js';
 import type { StoppableCall } from './call-stopper.js';
 import type { ConnectionCalls } from './connection-calls.js';
 import { outputError } from './handler-error.js';
@@ -48,7 +48,7 @@ export class LargeReply implements OutgoingMessage, StoppableCall {
     else {
       if (memory.canEverSend(this.sizeBytes)) this.freeCopy = memory.reserveCopy(this.sizeBytes);
       if (this.freeCopy === undefined) throw memory.reject('unsent replies', { maybeExecuted: true });
-      const copy = copyPayload(payload);
+      const copy = new PayloadCopy(payload);
       this.queue.add(this, () => this.writeQueued(copy, isCompressed));
     }
     if (!this.hasEnded) this.calls.watch(this.call.callId, this);
@@ -65,13 +65,14 @@ export class LargeReply implements OutgoingMessage, StoppableCall {
     if (!closed) this.lane.error(this.call.callId, this.calls.reportLoad(), error.asMaybeExecuted(), dialect, false);
   }
 
-  private writeQueued(payload: Payload, isCompressed: boolean): void {
+  private writeQueued(copy: PayloadCopy, isCompressed: boolean): void {
     this.releaseCopy();
     try {
-      this.write(payload, isCompressed);
+      this.write(copy.payload, isCompressed);
     } catch (error) {
       this.stop(outputError(error));
     }
+    copy.release();
   }
 
   private write(payload: Payload, isCompressed: boolean): void {

@@ -1,4 +1,4 @@
-import { copyBytes } from '../../base/index.js';
+import { blocks, copyBytes } from '../../base/index.js';
 import type { Dialect } from './marks.js';
 
 /**
@@ -17,9 +17,18 @@ export interface EncodedMessage {
   readonly isPlain: boolean;
 }
 
+/**
+ * Where a {@link CapturedMessage} keeps its bytes:
+ *
+ * - `collected`: in memory that is left to the garbage collector. Small messages share a slab.
+ * - `unshared`: the same, but never in a slab.
+ * - `pooled`: in a block of the pool, unless they are few. Whoever creates the message owns it, and calls `release`.
+ */
+export type MessageMemory = 'collected' | 'unshared' | 'pooled';
+
 /** An encoded message that can replace its value wherever a message is sent, any number of times. */
 export class CapturedMessage implements EncodedMessage {
-  readonly bytes: Buffer;
+  bytes: Buffer;
   readonly start: number;
   end: number;
   /**
@@ -31,11 +40,13 @@ export class CapturedMessage implements EncodedMessage {
   readonly isPlain: boolean;
   /** A packed message as MessagePack, once a receiver has needed that. */
   unpacked: CapturedMessage | undefined;
+  private ownsBlock: boolean;
 
-  constructor({ bytes, start, end, tail, needs, isPlain }: EncodedMessage, mayShareSlab = true) {
+  constructor({ bytes, start, end, tail, needs, isPlain }: EncodedMessage, memory: MessageMemory = 'collected') {
     const size = end - start + (tail === undefined ? 0 : tail.length);
-    if (size > SHARED_BYTES_MAX || !mayShareSlab) {
-      this.bytes = Buffer.allocUnsafeSlow(size);
+    this.ownsBlock = size > SHARED_BYTES_MAX && memory === 'pooled';
+    if (size > SHARED_BYTES_MAX || memory === 'unshared') {
+      this.bytes = this.ownsBlock ? blocks.acquire(size) : Buffer.allocUnsafeSlow(size);
       this.start = 0;
     } else {
       if (slabUsed + size > slab.length) {
@@ -61,10 +72,21 @@ export class CapturedMessage implements EncodedMessage {
     this.end += tail.length;
     this.tail = undefined;
   }
+
+  /** Returns the block of a pooled message, which becomes empty. So it cannot send the bytes of the block's next owner. */
+  release(): void {
+    if (!this.ownsBlock) return;
+    blocks.release(this.bytes);
+    this.ownsBlock = false;
+    this.bytes = NO_BYTES;
+    this.end = 0;
+    this.tail = undefined;
+  }
 }
 
 /** Small messages share a slab, because a `Buffer` for each would cost more than encoding it. A message keeps at most one slab alive. */
 const SLAB_BYTES = 32 * 1024;
 const SHARED_BYTES_MAX = 2 * 1024;
-let slab = Buffer.alloc(0);
+const NO_BYTES = Buffer.alloc(0);
+let slab = NO_BYTES;
 let slabUsed = 0;

@@ -1,4 +1,4 @@
-import { BlockPools } from '../../base/index.js';
+import { BLOCK_HEADROOM_BYTES, blocks } from '../../base/index.js';
 import { FLAG, FRAME_HEADER_BYTES, LENGTH_FIELD_BYTES } from './frame.js';
 
 /** Receives the frames of a stream. */
@@ -44,6 +44,8 @@ export class RpcFrameReader {
   private lengthMax: number;
   private partial: Buffer | undefined;
   private partialBytes = 0;
+  /** The part of `partial` that is reserved with the source, and may be used. */
+  private capacityBytes = 0;
   private readonly source: FrameSource;
   private readonly memory: FrameMemory | undefined;
   /** Work done since the last time-slice check, in bytes of uncompressed frames. */
@@ -65,12 +67,7 @@ export class RpcFrameReader {
 
   /** Drops an incomplete frame and returns its memory. Call it after the last `push`. */
   release(): void {
-    const { partial } = this;
-    if (partial === undefined) return;
-    this.partial = undefined;
-    this.partialBytes = 0;
-    this.source.keep?.(-partial.length);
-    spare.release(partial);
+    if (this.partial !== undefined) blocks.release(this.takePartial());
   }
 
   /** Changes the limit for the `length` field of later frames. */
@@ -113,7 +110,10 @@ export class RpcFrameReader {
 
   /** Keeps the beginning of a frame until the rest arrives. */
   private keepRest(data: Buffer, at: number, fin: boolean): FrameFault | undefined {
-    if (at < data.length && !this.append(data, at, data.length)) return 'overBudget';
+    if (at < data.length) {
+      const frameBytes = data.length - at < LENGTH_FIELD_BYTES ? 0 : LENGTH_FIELD_BYTES + data.readUInt32BE(at);
+      if (!this.append(data, at, data.length, frameBytes)) return 'overBudget';
+    }
     if (this.hasLargeFrame && this.partialBytes === 0) this.source.longMessageEnded?.();
     return fin && this.partialBytes > 0 ? 'truncated' : undefined;
   }
@@ -152,7 +152,7 @@ export class RpcFrameReader {
     let at = 0;
     if (this.partialBytes < LENGTH_FIELD_BYTES) {
       at = Math.min(LENGTH_FIELD_BYTES - this.partialBytes, data.length);
-      if (!this.append(data, 0, at)) return 'overBudget';
+      if (!this.append(data, 0, at, 0)) return 'overBudget';
       if (this.partialBytes < LENGTH_FIELD_BYTES) return at;
     }
     const partial = this.partial as Buffer;
@@ -164,50 +164,51 @@ export class RpcFrameReader {
     if (!this.append(data, at, next, total)) return 'overBudget';
     at = next;
     if (this.partialBytes < total) return at;
-    const whole = this.partial as Buffer;
-    this.partial = undefined;
-    this.partialBytes = 0;
-    this.source.keep?.(-whole.length);
+    const whole = this.takePartial();
     const isReading = this.emit(whole, 0, total);
-    spare.release(whole);
+    blocks.release(whole);
     return isReading ? at : -1;
   }
 
-  /** Copies bytes to the buffer of the incomplete frame. Returns false when there is no memory for a larger buffer. */
-  private append(data: Buffer, from: number, to: number, sizeHint = 0): boolean {
+  /** Ends the reservation for the incomplete frame, and passes its buffer to the caller. */
+  private takePartial(): Buffer {
+    const { partial, capacityBytes } = this;
+    this.partial = undefined;
+    this.partialBytes = 0;
+    this.capacityBytes = 0;
+    this.source.keep?.(-capacityBytes);
+    return partial as Buffer;
+  }
+
+  /**
+   * Copies bytes to the buffer of the incomplete frame. Returns false when there is no memory for a larger buffer.
+   *
+   * @param frameBytes the size of the whole frame, or 0 if its length field is incomplete
+   */
+  private append(data: Buffer, from: number, to: number, frameBytes: number): boolean {
     const needed = this.partialBytes + to - from;
-    let partial = this.partial;
-    if (partial === undefined || partial.length < needed) {
-      const presentBytes = partial?.length ?? 0;
-      const grown = blockFor(needed, presentBytes, sizeHint);
-      if (needed > SMALL_BYTES && this.memory?.hasRoomToReceive(grown.length - presentBytes) === false) return false;
-      if (this.source.keep?.(grown.length - presentBytes) === false) return false;
-      if (partial !== undefined) {
-        partial.copy(grown, 0, 0, this.partialBytes);
-        spare.release(partial);
-      }
-      partial = grown;
-      this.partial = grown;
-    }
-    data.copy(partial, this.partialBytes, from, to);
+    if (needed > this.capacityBytes && !this.grow(capacityFor(needed, frameBytes))) return false;
+    data.copy(this.partial as Buffer, this.partialBytes, from, to);
     this.partialBytes = needed;
+    return true;
+  }
+
+  private grow(capacityBytes: number): boolean {
+    const addedBytes = capacityBytes - this.capacityBytes;
+    const isSmall = capacityBytes <= SMALL_BYTES;
+    if (!isSmall && this.memory?.hasRoomToReceive(addedBytes) === false) return false;
+    if (this.source.keep?.(addedBytes) === false) return false;
+    const grown = isSmall ? Buffer.allocUnsafe(capacityBytes) : blocks.acquire(capacityBytes);
+    if (this.partial !== undefined) {
+      this.partial.copy(grown, 0, 0, this.partialBytes);
+      blocks.release(this.partial);
+    }
+    this.partial = grown;
+    this.capacityBytes = capacityBytes;
     return true;
   }
 }
 
-/** Extra space for the frame header, because many messages have a round size. */
-const HEADROOM_BYTES = 256;
-/**
- * Blocks for incomplete frames. Most deliveries split a frame when messages are a few kilobytes. The blocks are reused,
- * because allocating one each time costs more than the copy: memory outside the heap also triggers garbage collection.
- */
-const spare = new BlockPools([
-  [16 * 1024 + HEADROOM_BYTES, 64],
-  [64 * 1024 + HEADROOM_BYTES, 16],
-  [256 * 1024 + HEADROOM_BYTES, 8],
-  [1024 * 1024 + HEADROOM_BYTES, 2],
-  [4 * 1024 * 1024 + HEADROOM_BYTES, 1],
-]);
 /** Frames are decoded and handled at about 1 µs per 100 bytes, and a time-slice check costs 0.1 µs. */
 const CHECK_AFTER_BYTES = 16 * 1024;
 /** The cost of a frame's handler, in bytes, added to the frame's size. */
@@ -216,18 +217,13 @@ const WATCHED_FRAMES = 16;
 /** A window hardly ever ends exactly where such a frame does. */
 const LARGE_FRAME_BYTES = 512;
 const SMALL_BYTES = 1024;
-/** Blocks up to this size are used for frames of any length. */
-const ANY_FRAME_BLOCK_BYTES_MAX = 256 * 1024 + HEADROOM_BYTES;
+const FIRST_BLOCK_BYTES = 16 * 1024;
+const QUADRUPLED_BYTES_MAX = 4 * 1024 * 1024;
 
-/**
- * Returns a buffer for at least `needed` bytes: a small one, then a reused block, then one of twice the current size,
- * but not larger than the frame if its size is known.
- */
-function blockFor(needed: number, presentBytes: number, sizeHint: number): Buffer {
-  if (needed <= SMALL_BYTES) return Buffer.allocUnsafe(SMALL_BYTES);
-  // Only a frame of at least 512 KiB gets a 1 MiB block, because the whole block counts.
-  const block = spare.acquire(needed, sizeHint > ANY_FRAME_BLOCK_BYTES_MAX ? 2 * sizeHint : ANY_FRAME_BLOCK_BYTES_MAX);
-  if (block !== undefined) return block;
-  const doubled = Math.max(needed, 2 * presentBytes);
-  return Buffer.allocUnsafe(sizeHint > 0 ? Math.max(needed, Math.min(doubled, sizeHint)) : doubled);
+/** The size of a buffer for the first `needed` bytes of a frame. It grows in a few fixed steps, and ends at the frame's size. */
+function capacityFor(needed: number, frameBytes: number): number {
+  if (needed <= SMALL_BYTES) return SMALL_BYTES;
+  let stepBytes = FIRST_BLOCK_BYTES;
+  while (stepBytes + BLOCK_HEADROOM_BYTES < needed) stepBytes *= stepBytes < QUADRUPLED_BYTES_MAX ? 4 : 2;
+  return Math.min(stepBytes + BLOCK_HEADROOM_BYTES, frameBytes);
 }

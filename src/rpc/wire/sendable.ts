@@ -77,6 +77,8 @@ export class Translation {
   private readonly dialect: Dialect;
   /** The largest container, for the error of a message that exceeds a limit. */
   largest = { size: 0, text: '' };
+  /** The total size of the buffers and typed arrays. */
+  binaryBytes = 0;
 
   /** @param name what the message is called in errors, such as `input` */
   constructor(name: string, dialect: Dialect) {
@@ -121,6 +123,7 @@ export class Translation {
 
   private copyObject(value: object): unknown {
     if (Array.isArray(value)) return this.copyList(value);
+    if (ArrayBuffer.isView(value)) this.binaryBytes += value.byteLength;
     if (isBytes(value)) return new Uint8Array(value.buffer, value.byteOffset, value.length);
     if (isDate(value)) return this.copyDate(value);
     const type = typeOf(value);

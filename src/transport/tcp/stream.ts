@@ -1,5 +1,5 @@
 import type { Http2Stream } from 'node:http2';
-import { BlockPool } from '../../base/index.js';
+import { blocks } from '../../base/index.js';
 import { BaseStream, isUnidirectional } from '../base-stream.js';
 import type { BufferAccount } from '../buffer-budget.js';
 import type { StreamHandler, TrafficClass } from '../connection.js';
@@ -178,11 +178,11 @@ export class TcpStream extends BaseStream {
 
   /** The session keeps the bytes until it has sent them, but `out` reuses its block. */
   private writeCopy(http2Stream: Http2Stream, bytes: Buffer): void {
-    if (2 * bytes.length < WRITE_BYTES_MAX) {
+    if (2 * bytes.length < Buffer.poolSize) {
       http2Stream.write(Buffer.from(bytes), this.onWritten);
       return;
     }
-    const block = blocks.acquire();
+    const block = blocks.acquire(bytes.length);
     http2Stream.write(block.subarray(0, bytes.copy(block)), () => {
       // A destroyed stream may complete a write that the session still refers to.
       if (!http2Stream.destroyed) blocks.release(block);
@@ -266,8 +266,6 @@ export interface TcpStreamHost {
 }
 
 const WRITE_BYTES_MAX = 256 * 1024;
-/** A new buffer for each write of a transfer would cause frequent full garbage collections. */
-const blocks = new BlockPool(WRITE_BYTES_MAX, 4);
 /** The approximate memory overhead of a received chunk. A peer can send one byte per chunk. */
 const CHUNK_BYTES = 256;
 const NOTHING = Buffer.alloc(0);

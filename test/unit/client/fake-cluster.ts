@@ -32,6 +32,8 @@ type Inputs = AsyncIterable<unknown> | Iterable<unknown>;
 export interface FakeCall {
   readonly method: MethodRef;
   readonly input: unknown;
+  /** What the worker would get if the channel sent the call only now. */
+  lateInput(): unknown;
   readonly options: CallOptions | undefined;
   readonly settle: Settle;
 }
@@ -67,7 +69,7 @@ export class FakeChannel implements NodeChannel {
   }
 
   begin(method: MethodRef, input: unknown, options: CallOptions | undefined, settle: Settle): void {
-    const call = { method, input: received(input), options, settle };
+    const call = { method, input: received(input), lateInput: () => received(input), options, settle };
     if (this.state === 'closed') settle.reject(RpcError.of('CLOSED', 'closed'));
     else if (this.state === 'unavailable') settle.reject(RpcError.of('NOT_CONNECTED', 'away'));
     else if (method.name === 'flotilla.registry.ready') settle.resolve({});

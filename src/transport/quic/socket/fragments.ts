@@ -10,7 +10,7 @@
  * It carries `stride` bytes from offset `index * stride`, or the remainder. The serial numbers the long packets of a
  * connection. The header is not authenticated, but quiche drops a wrongly reassembled packet.
  */
-import { BlockPool } from '../../../base/index.js';
+import { blocks } from '../../../base/index.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
 import { CONNECTION_ID_BYTES } from './connection-id.js';
 
@@ -188,7 +188,7 @@ export class Reassembly {
     const before = this.slots[serial % SLOTS];
     if (before?.serial === serial && before.length === length && before.stride === stride) return before;
     const missing = (1 << Math.ceil(length / stride)) - 1;
-    const packet = { serial, length, stride, missing, block: before?.block ?? blocks.acquire() };
+    const packet = { serial, length, stride, missing, block: before?.block ?? blocks.acquire(PACKET_BYTES_MAX) };
     this.slots[serial % SLOTS] = packet;
     if (before === undefined) this.receiver.buffers.change(PACKET_BYTES_MAX);
     return packet;
@@ -205,4 +205,3 @@ interface Incomplete {
 }
 
 const SLOTS = 4;
-const blocks = new BlockPool(PACKET_BYTES_MAX, 16);

@@ -4,9 +4,9 @@ import type { Options } from '../../../../src/config/index.js';
 import { errorOf, type FakeChannel, FakeCluster, GET } from '../fake-cluster.js';
 
 /** A cluster with one idempotent in-flight call, at the worker `first`. */
-function calling(workers: number, settings: Options = {}) {
+function calling(workers: number, settings: Options = {}, input: unknown = {}) {
   const cluster = new FakeCluster({ workers, settings });
-  const result = cluster.client.unary(GET, {}, { timeoutMs: 60_000 });
+  const result = cluster.client.unary(GET, input, { timeoutMs: 60_000 });
   const first = cluster.holder();
   const holders = () => [...cluster.channels.values()].filter(({ calls }) => calls.length > 0);
   const besides = (...known: FakeChannel[]): FakeChannel => {
@@ -43,6 +43,19 @@ describe('an idempotent call at a silent worker', () => {
     besides(second).answer('third');
     expect(await result).to.equal('third');
   });
+
+  for (const winner of ['first', 'second'] as const) {
+    it(`keeps its input for the other attempt when the ${winner} worker has answered`, async () => {
+      const input = { text: 'x'.repeat(100_000) };
+      const { result, first, besides, silence } = calling(6, {}, input);
+      await silence(first);
+      const second = besides(first);
+      const [answering, late] = winner === 'first' ? [first, second] : [second, first];
+      answering.answer('done');
+      await result;
+      expect(late.calls[0]?.lateInput()).to.deep.equal(input);
+    });
+  }
 
   it('goes to no further worker while one of its workers is healthy', async () => {
     const { cluster, first, holders, silence } = calling(3);

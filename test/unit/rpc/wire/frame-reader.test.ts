@@ -187,7 +187,7 @@ describe('FrameReader', () => {
     out.append(body);
     endFrame(out, mark);
     const bytes = Buffer.from(out.view(out.length));
-    const budgetBytes = 300_000;
+    const budgetBytes = 150_000;
     let keptBytes = 0;
     const keep = (sizeBytes: number): boolean => {
       if (keptBytes + sizeBytes > budgetBytes) return false;
