@@ -5,6 +5,7 @@ import { CertificateFiles } from '../harness/certificates.js';
 import type { Goal } from '../harness/goal.js';
 import { natsServer } from '../harness/programs.js';
 import type { Progress } from '../harness/progress.js';
+import { rotated } from '../harness/rotation.js';
 import type { Row } from '../harness/row.js';
 import { needsRound } from '../harness/spread.js';
 import { type Suite, selected } from '../harness/suite.js';
@@ -178,12 +179,14 @@ async function settle(
   const loads = cases.flatMap((each) => ('load' in each ? each.load : []));
   if (loads.length === 0 || totalMs === 0) return;
   const items = ORDER_ITEMS['1KB'];
+  let passes = 0;
   const runAll = async (load: Load, durationMs: number): Promise<void> => {
-    for (const deployment of deployments) await deployment.run(load, durationMs);
+    for (const deployment of rotated(deployments, ++passes)) await deployment.run(load, durationMs);
   };
   for (const load of loads) await runAll(load, (0.2 * totalMs) / loads.length);
   for (let pass = 0; pass < SETTLE_PASSES; pass++) await runAll({ items, callers: 8 }, (0.8 * totalMs) / SETTLE_PASSES);
-  await runAll({ items, ratePerSecond: 1_000 }, LIGHT_LOAD_MS / deployments.length);
+  const lightMs = LIGHT_LOAD_MS / deployments.length / SETTLE_PASSES;
+  for (let pass = 0; pass < SETTLE_PASSES; pass++) await runAll({ items, ratePerSecond: 1_000 }, lightMs);
 }
 
 async function runCase(each: ApplicationCase, deployments: readonly Deployment[], run: Run): Promise<Row[]> {
@@ -192,14 +195,13 @@ async function runCase(each: ApplicationCase, deployments: readonly Deployment[]
   const timing = timingOf(each.kind, options);
   if (each.kind === 'stream' && !options.smoke) {
     progress.show(`${name}: warming up`);
-    for (const deployment of deployments) await deployment.transfer(each.direction, STREAM_BYTES);
+    for (const deployment of rotated(deployments, 0)) await deployment.transfer(each.direction, STREAM_BYTES);
   }
   const results = deployments.map((deployment) => ({ deployment, rounds: new Rounds(name, deployment.name) }));
   const reported = () => results.filter(({ rounds }) => !rounds.isOverloaded).map(({ rounds }) => rounds.figures);
   for (let round = 1; needsRound(round, timing, reported(), [metric]); round++) {
     progress.show(`${name}: round ${round} of ${timing.rounds}`);
-    // The order alternates, so that no system always follows the same one.
-    for (const { deployment, rounds } of round % 2 === 0 ? results.toReversed() : results) {
+    for (const { deployment, rounds } of rotated(results, round)) {
       if (!rounds.isFarBehind) await measureRound(each, deployment, rounds, run);
     }
   }
