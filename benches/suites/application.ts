@@ -11,7 +11,7 @@ import { needsRound } from '../harness/spread.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { formatValue } from '../harness/table.js';
 import { type ApplicationCase, CASES, STREAM_BYTES } from '../systems/application/cases.js';
-import { CALL_PEERS, compareSystems } from '../systems/application/comparison.js';
+import { compareSystems, PEERS } from '../systems/application/comparison.js';
 import { Deployment } from '../systems/application/deployment.js';
 import type { Load } from '../systems/application/node-process.js';
 import { ORDER_ITEMS } from '../systems/application/order.js';
@@ -35,6 +35,11 @@ const LEAD_IN_SECONDS = 2;
 /** A sustained load has this many times longer and fewer rounds, which saves lead-ins. */
 const LONG_ROUND_FACTOR = 3;
 const SMOKE_STREAM_BYTES = 1_000_000;
+const SMOKE_TOKEN_STREAMS = 10;
+/** The kinds of cases that are measured as sustained loads. */
+const SUSTAINED: readonly ApplicationCase['kind'][] = ['sustained', 'images', 'tokens'];
+/** The kinds of cases that start with a discarded round, because `settle` sends only orders. */
+const UNSETTLED: readonly ApplicationCase['kind'][] = ['images', 'tokens', 'stream'];
 
 const GOALS: readonly Goal[] = [
   { case: '1KB-c64', metric: 'rps/bestPeer', system: 'matrixai', atLeast: 2 },
@@ -45,6 +50,9 @@ const GOALS: readonly Goal[] = [
     { case: name, metric: 'rps/fastify', system: 'matrixai', atLeast: 0.7 },
     { case: name, metric: 'rps/fastify', system: 'addon', atLeast: 1 },
   ]),
+  // These two apply only with `--baseline`, and are meant for version 0.6.0 as the baseline.
+  { case: 'request-1MB-c4', metric: 'rps/baseline', system: 'matrixai', atLeast: 1.5 },
+  { case: 'request-1MB-c32', metric: 'rps/baseline', system: 'matrixai', atLeast: 1.3 },
   { case: 'upload-100MB', metric: 'throughput/https', system: 'matrixai', atLeast: 0.65 },
   { case: 'download-100MB', metric: 'throughput/https', system: 'matrixai', atLeast: 0.65 },
   { case: 'one-call', metric: 'wallMs/nats', system: 'matrixai', atMost: 1.2 },
@@ -56,7 +64,7 @@ const GOALS: readonly Goal[] = [
  */
 export const applicationSuite: Suite = {
   cases: CASES.map((each) => each.case),
-  systems: ['matrixai', 'addon', ...CALL_PEERS, 'https'],
+  systems: ['matrixai', 'addon', ...PEERS],
   onRequest: ['tcp'],
   acceptsBaseline: true,
   acceptsRoundTrip: true,
@@ -79,7 +87,7 @@ interface Run {
 type Timing = Pick<BenchOptions, 'rounds' | 'seconds' | 'warmupSeconds' | 'spreadPercent'>;
 
 function timingOf(kind: ApplicationCase['kind'], options: BenchOptions): Timing {
-  if (options.smoke || kind !== 'sustained') return options;
+  if (options.smoke || !SUSTAINED.includes(kind)) return options;
   return {
     rounds: Math.ceil(options.rounds / LONG_ROUND_FACTOR),
     seconds: options.seconds * LONG_ROUND_FACTOR,
@@ -93,7 +101,7 @@ function describeRun(options: BenchOptions): string {
     `${rounds} interleaved rounds of ${formatValue(seconds)} s after ${warmupSeconds} s of warm-up`;
   return (
     `one client, ${WORKERS} workers, mutual TLS 1.3; ${options.settleSeconds} s of load, then ${describe(options)}; ` +
-    `cN: N callers, rN: open loop at N calls/s; cN and r300 are sustained: ${describe(timingOf('sustained', options))}` +
+    `cN: N callers, rN: open loop at N calls/s; cN, r300 and tokens are sustained: ${describe(timingOf('sustained', options))}` +
     (options.roundTripMs === undefined ? '' : `; round trip ${options.roundTripMs} ms`) +
     (options.baselineDir === undefined ? '' : `; baseline ${options.baselineDir}`)
   );
@@ -176,7 +184,7 @@ async function settle(
   cases: readonly ApplicationCase[],
   totalMs: number,
 ): Promise<void> {
-  const loads = cases.flatMap((each) => ('load' in each ? each.load : []));
+  const loads = cases.flatMap((each) => (each.kind === 'burst' || each.kind === 'sustained' ? each.load : []));
   if (loads.length === 0 || totalMs === 0) return;
   const items = ORDER_ITEMS['1KB'];
   let passes = 0;
@@ -193,9 +201,11 @@ async function runCase(each: ApplicationCase, deployments: readonly Deployment[]
   const { case: name, metric } = each;
   const { options, progress } = run;
   const timing = timingOf(each.kind, options);
-  if (each.kind === 'stream' && !options.smoke) {
+  if (UNSETTLED.includes(each.kind) && !options.smoke) {
     progress.show(`${name}: warming up`);
-    for (const deployment of rotated(deployments, 0)) await deployment.transfer(each.direction, STREAM_BYTES);
+    for (const deployment of rotated(deployments, 0)) {
+      await measureRound(each, deployment, new Rounds(name, deployment.name), run);
+    }
   }
   const results = deployments.map((deployment) => ({ deployment, rounds: new Rounds(name, deployment.name) }));
   const reported = () => results.filter(({ rounds }) => !rounds.isOverloaded).map(({ rounds }) => rounds.figures);
@@ -218,12 +228,15 @@ async function measureRound(
   rounds: Rounds,
   { options, oneCallFiles }: Run,
 ): Promise<void> {
+  const { warmupSeconds, seconds } = timingOf(each.kind, options);
   if (each.kind === 'one-call') {
     rounds.add(await deployment.runOneCall(oneCallFiles));
   } else if (each.kind === 'stream') {
     rounds.add(await deployment.transfer(each.direction, options.smoke ? SMOKE_STREAM_BYTES : STREAM_BYTES));
+  } else if (each.kind === 'tokens') {
+    const load = options.smoke ? { ...each.load, streams: SMOKE_TOKEN_STREAMS } : each.load;
+    rounds.addBurst(await deployment.streamTokens(load, warmupSeconds * 1_000, seconds * 1_000), 'Message');
   } else {
-    const { warmupSeconds, seconds } = timingOf(each.kind, options);
     await deployment.run(each.load, warmupSeconds * 1_000);
     rounds.addBurst(await deployment.run(each.load, seconds * 1_000));
   }
@@ -231,5 +244,6 @@ async function measureRound(
 
 function takesPart(deployment: Deployment, { kind }: ApplicationCase): boolean {
   if (kind === 'one-call') return deployment.hasHub;
+  if (kind === 'images' || kind === 'tokens') return deployment.hasMedia;
   return kind === 'stream' ? deployment.hasStreams : deployment.hasOrders;
 }

@@ -1,14 +1,21 @@
 import type { ChartedFigure } from '../../harness/suite.js';
+import type { ImageSide } from './images.js';
 import type { Load } from './node-process.js';
 import { ORDER_ITEMS } from './order.js';
 import type { Direction } from './stack.js';
+import type { TokenLoad } from './tokens.js';
 
-/** A case with its main metric. A `sustained` load has a lead-in and longer rounds than a `burst`. */
-export type ApplicationCase = CallsCase | StreamCase | OneCallCase;
+/** A case with its main metric. Orders come in a `burst`, or as a `sustained` load with a lead-in and longer rounds. */
+export type ApplicationCase = CallsCase | TokensCase | StreamCase | OneCallCase;
 
 interface CallsCase extends ChartedFigure {
-  readonly kind: 'burst' | 'sustained';
+  readonly kind: 'burst' | 'sustained' | 'images';
   readonly load: Load;
+}
+
+interface TokensCase extends ChartedFigure {
+  readonly kind: 'tokens';
+  readonly load: TokenLoad;
 }
 
 interface StreamCase extends ChartedFigure {
@@ -24,6 +31,7 @@ type Size = keyof typeof ORDER_ITEMS;
 type Metric = Pick<ChartedFigure, 'metric' | 'unit' | 'better'>;
 
 const CPU: Metric = { metric: 'cpuUsPerCall', unit: 'CPU time per call in µs', better: 'lower' };
+const MESSAGE_CPU: Metric = { metric: 'cpuUsPerMessage', unit: 'CPU time per message in µs', better: 'lower' };
 const LATENCY: Metric = { metric: 'p99Ms', unit: 'p99 latency in ms', better: 'lower' };
 const RATE: Metric = { metric: 'rps', unit: 'Calls per second', better: 'higher' };
 const THROUGHPUT: Metric = { metric: 'throughput', unit: 'MB per second', better: 'higher' };
@@ -40,11 +48,15 @@ export const CASES: readonly ApplicationCase[] = [
   openLoopCase('burst', '2KB', 5_000, LATENCY),
   openLoopCase('burst', '10KB', 1_000, CPU),
   openLoopCase('burst', '10KB', 5_000, LATENCY),
+  tokensCase({ streams: 500, tokensPerSecond: 30 }),
   closedLoopCase('1KB', 64),
   closedLoopCase('2KB', 64),
   closedLoopCase('10KB', 64),
   closedLoopCase('100KB', 16),
   closedLoopCase('100KB', 64),
+  imageCase('request', 4),
+  imageCase('request', 32),
+  imageCase('reply', 4),
   { kind: 'stream', case: 'upload-100MB', title: 'An upload of 100 MB', direction: 'upload', ...THROUGHPUT },
   { kind: 'stream', case: 'download-100MB', title: 'A download of 100 MB', direction: 'download', ...THROUGHPUT },
   { kind: 'one-call', case: 'one-call', title: 'A process that makes one call', ...RUN_TIME },
@@ -59,4 +71,14 @@ function openLoopCase(kind: CallsCase['kind'], size: Size, ratePerSecond: number
 function closedLoopCase(size: Size, callers: number): CallsCase {
   const load = { items: ORDER_ITEMS[size], callers };
   return { kind: 'sustained', case: `${size}-c${callers}`, title: `${size}, ${callers} callers`, load, ...RATE };
+}
+
+function imageCase(image: ImageSide, callers: number): CallsCase {
+  const title = `A ${image} of 1 MB, ${callers} callers`;
+  return { kind: 'images', case: `${image}-1MB-c${callers}`, title, load: { image, callers }, ...RATE };
+}
+
+function tokensCase(load: TokenLoad): TokensCase {
+  const title = `${load.streams} streams of ${load.tokensPerSecond} tokens/s`;
+  return { kind: 'tokens', case: `tokens-${load.streams}`, title, load, ...MESSAGE_CPU };
 }

@@ -3,8 +3,10 @@ import type { ChartedFigure } from '../../harness/suite.js';
 import { TRANSPORTS } from '../flotilla/transport.js';
 import type { Rounds } from './rounds.js';
 
-/** The peers in the cases that send orders. */
-export const CALL_PEERS: readonly string[] = ['grpc-js', 'connect', 'fastify', 'nats'];
+export const PEERS: readonly string[] = ['grpc-js', 'connect', 'fastify', 'nats', 'https'];
+
+/** The peers that have a row of ratios. */
+const CLOSEST_PEERS: readonly string[] = ['nats', 'fastify', 'https', 'grpc-js'];
 
 /**
  * The rows of a case: the medians of all systems, and the paired ratios of Flotilla's main metric to its baseline, its
@@ -17,12 +19,12 @@ export function compareSystems(
 ): Row[] {
   const rows = [...bySystem.values()].flatMap((rounds) => rounds.rows());
   const [best] = rows
-    .filter((row) => row.metric === metric && CALL_PEERS.includes(row.system))
+    .filter((row) => row.metric === metric && PEERS.includes(row.system))
     .sort((a, b) => (better === 'higher' ? b.value - a.value : a.value - b.value));
   for (const [system, rounds] of bySystem) {
     if (!(system in TRANSPORTS)) continue;
     rows.push(...rounds.ratioRows(metric, bySystem.get(`${system}-baseline`), 'baseline'));
-    for (const peer of ['nats', 'fastify', 'https']) rows.push(...rounds.ratioRows(metric, bySystem.get(peer), peer));
+    for (const peer of CLOSEST_PEERS) rows.push(...rounds.ratioRows(metric, bySystem.get(peer), peer));
     if (best !== undefined) rows.push(...rounds.ratioRows(metric, bySystem.get(best.system), 'bestPeer'));
   }
   return rows;

@@ -1,6 +1,6 @@
 import type { Burst } from '../../harness/burst.js';
 import type { CertificateFiles } from '../../harness/certificates.js';
-import { Child, type Launcher } from '../../harness/child.js';
+import { Child, type Launcher, machineMs } from '../../harness/child.js';
 import type { Figure } from '../../harness/row.js';
 import type { Entries } from '../flotilla/entries.js';
 import { TRANSPORTS } from '../flotilla/transport.js';
@@ -9,12 +9,20 @@ import { measureOneCall } from '../rpc/one-call.js';
 import type { TlsMaterial } from '../types.js';
 import type { Load } from './node-process.js';
 import { type Direction, HOST, type Hub, type Member } from './stack.js';
+import type { TokenLoad, TokenSchedule } from './tokens.js';
 
-export interface MeasuredBurst extends Burst {
+interface Cost {
   /** Of all processes. */
   readonly cpuUs: number;
   readonly clientCpuUs: number;
+  /** The full garbage collections of the client and the workers. */
+  readonly fullCollections: number;
 }
+
+export interface MeasuredBurst extends Burst, Cost {}
+
+/** The time for a schedule to reach the worker before its first token is due. */
+const TOKENS_DELAY_MS = 20;
 
 /** The processes of one system: a client, workers, and a director or broker if it has one. */
 export class Deployment {
@@ -24,7 +32,8 @@ export class Deployment {
   private readonly entries: Entries;
   private readonly children: Child[] = [];
   private readonly serverPids: number[] = [];
-  private client: Child | undefined;
+  private workers: readonly Child[] = [];
+  private startedClient: Child | undefined;
   private hubPort = 0;
   private launcher: Launcher = [];
 
@@ -46,6 +55,11 @@ export class Deployment {
     return this.system in TRANSPORTS || this.system === 'https';
   }
 
+  /** Whether the system has calls with images, and token streams. */
+  get hasMedia(): boolean {
+    return this.hasStreams || this.system === 'grpc-js';
+  }
+
   async start(certificates: CertificateFiles, workers: number, launcher: Launcher = []): Promise<void> {
     this.launcher = launcher;
     const workerPorts: number[] = [];
@@ -58,14 +72,13 @@ export class Deployment {
       this.hubPort = hub.port;
       this.serverPids.push(hub.pid);
     }
-    const startWorker = async (id: string) => {
-      const worker = this.spawn(id);
-      const port = await worker.request<number | undefined>('startWorker', await member('worker', id));
-      if (port !== undefined) workerPorts.push(port);
-      this.serverPids.push(worker.pid ?? 0);
-    };
-    await Promise.all(Array.from({ length: workers }, (_, i) => startWorker(`worker-${i + 1}`)));
-    this.client = this.spawn('client');
+    this.workers = Array.from({ length: workers }, (_, i) => this.spawn(`worker-${i + 1}`));
+    const startWorker = async (worker: Child, i: number): Promise<number | undefined> =>
+      worker.request('startWorker', await member('worker', `worker-${i + 1}`));
+    const ports = await Promise.all(this.workers.map(startWorker));
+    workerPorts.push(...ports.filter((port) => port !== undefined));
+    this.serverPids.push(...this.workers.map(({ pid }) => pid ?? 0));
+    this.startedClient = this.spawn('client');
     await this.client.request('startClient', await member('client', 'client'));
   }
 
@@ -75,13 +88,28 @@ export class Deployment {
 
   /** Measures one stream. Rejects unless the receiver has counted exactly `sizeBytes`. */
   async transfer(direction: Direction, sizeBytes: number): Promise<Figure[]> {
-    const { elapsedMs, cpuUs, clientCpuUs } = await this.measure('transfer', { direction, sizeBytes });
+    const { elapsedMs, cpuUs, clientCpuUs, fullCollections } = await this.measure('transfer', { direction, sizeBytes });
     const megabytes = sizeBytes / 1e6;
     return [
       { metric: 'throughput', value: (1_000 * megabytes) / elapsedMs, unit: 'MB/s' },
       { metric: 'cpuUsPerMB', value: cpuUs / megabytes, unit: 'us' },
       { metric: 'clientCpuUsPerMB', value: clientCpuUs / megabytes, unit: 'us' },
+      { metric: 'fullGcsPer100MB', value: (100 * fullCollections) / megabytes, unit: 'GCs' },
     ];
+  }
+
+  /**
+   * Opens token streams, and measures them after a lead-in. Opening and ending them is not measured, because its share
+   * would depend on the length of a round. Rejects unless every token arrives once and in order.
+   */
+  async streamTokens(load: TokenLoad, leadInMs: number, durationMs: number): Promise<MeasuredBurst> {
+    await this.client.request('openTokens', load.streams);
+    const worker = this.workers[0] as Child;
+    await this.measureTokens(worker, load, leadInMs);
+    const burst = await this.measureTokens(worker, load, durationMs);
+    await worker.request('endTokens');
+    await this.client.request('closeTokens');
+    return burst;
   }
 
   /** Measures a new process that makes one call. Only for a system with a hub. */
@@ -93,15 +121,41 @@ export class Deployment {
     await Promise.all(this.children.map((child) => child.stop()));
   }
 
+  private get client(): Child {
+    if (this.startedClient === undefined) throw new Error(`${this.name} has not started`);
+    return this.startedClient;
+  }
+
   private async measure(method: 'run' | 'transfer', args: object): Promise<MeasuredBurst> {
-    const { client } = this;
-    if (client?.pid === undefined) throw new Error(`${this.name} has not started`);
+    const cost = await this.costOf(() => this.client.request(method, args));
+    return { ...cost, ...(await this.client.request<Burst>('result')) };
+  }
+
+  private async measureTokens(worker: Child, load: TokenLoad, durationMs: number): Promise<MeasuredBurst> {
+    const tokensPerStream = Math.ceil((load.tokensPerSecond * durationMs) / 1_000);
+    const schedule: TokenSchedule = { ...load, tokensPerStream, startMs: machineMs() + TOKENS_DELAY_MS };
+    const cost = await this.costOf(async () => {
+      await worker.request('emitTokens', schedule);
+      await this.client.request('awaitTokens', tokensPerStream);
+    });
+    return { ...cost, ...(await this.client.request<Burst>('takeTokens', schedule)) };
+  }
+
+  private async costOf(work: () => Promise<void>): Promise<Cost> {
+    const clientPid = this.client.pid ?? 0;
+    const collectionsBefore = await this.fullCollections();
     const serversBeforeUs = this.serversCpuUs();
-    const clientBeforeUs = threadsCpuUs(client.pid);
-    await client.request(method, args);
+    const clientBeforeUs = threadsCpuUs(clientPid);
+    await work();
     const cpuOfServersUs = this.serversCpuUs() - serversBeforeUs;
-    const clientCpuUs = threadsCpuUs(client.pid) - clientBeforeUs;
-    return { cpuUs: clientCpuUs + cpuOfServersUs, clientCpuUs, ...(await client.request<Burst>('result')) };
+    const clientCpuUs = threadsCpuUs(clientPid) - clientBeforeUs;
+    const fullCollections = (await this.fullCollections()) - collectionsBefore;
+    return { cpuUs: clientCpuUs + cpuOfServersUs, clientCpuUs, fullCollections };
+  }
+
+  private async fullCollections(): Promise<number> {
+    const counts = [this.client, ...this.workers].map((child) => child.request<number>('fullCollections'));
+    return (await Promise.all(counts)).reduce((sum, count) => sum + count, 0);
   }
 
   private serversCpuUs(): number {

@@ -3,16 +3,23 @@ import { deepStrictEqual } from 'node:assert';
 import { type Burst, closedBurst, openBurst } from '../../harness/burst.js';
 import { serveRequests } from '../../harness/child.js';
 import { TRANSPORTS, useTransportOf } from '../flotilla/transport.js';
+import { countFullCollections } from './full-collections.js';
+import { callWithImage, type ImageSide } from './images.js';
 import { makeOrder } from './order.js';
 import type { Client, Direction, Echo, Member, Stack } from './stack.js';
+import { TokenSink } from './token-sink.js';
+import { tokenSource } from './token-source.js';
+import type { TokenSchedule } from './tokens.js';
 
-export type Load = { readonly items: number } & ({ readonly callers: number } | { readonly ratePerSecond: number });
+type Payload = { readonly items: number } | { readonly image: ImageSide };
+export type Load = Payload & ({ readonly callers: number } | { readonly ratePerSecond: number });
 
 const [system = ''] = process.argv.slice(2);
 useTransportOf(system);
 const { stack }: { stack: Stack } = await import(`./${system in TRANSPORTS ? 'flotilla' : system}.js`);
 let client: Client;
 let burst: Burst;
+let sink: TokenSink;
 
 serveRequests({
   startHub: (member: Member) => stack.startHub?.(member),
@@ -22,13 +29,7 @@ serveRequests({
     if (client.echo !== undefined) await checkEcho(client.echo);
   },
   run: async ({ load, durationMs }: { load: Load; durationMs: number }) => {
-    const { echo } = client;
-    if (echo === undefined) throw new Error(`${system} cannot send orders`);
-    const order = makeOrder(load.items);
-    const call = async () => {
-      const reply = await echo(order);
-      if (reply.items?.length !== load.items) throw new Error(`wrong reply: ${JSON.stringify(reply)}`);
-    };
+    const call = 'image' in load ? imageCall(load.image) : orderCall(load.items);
     burst = await ('callers' in load
       ? closedBurst(call, load.callers, durationMs)
       : openBurst(call, load.ratePerSecond, durationMs));
@@ -41,9 +42,35 @@ serveRequests({
     burst = { calls: 1, elapsedMs: performance.now() - startMs };
     if (receivedBytes !== sizeBytes) throw new Error(`the ${direction} moved ${receivedBytes} of ${sizeBytes} bytes`);
   },
-  // A separate request, so that sending the latencies does not count as CPU time of the calls.
+  openTokens: async (streams: number) => {
+    if (client.openTokens === undefined) throw new Error(`${system} has no token streams`);
+    sink = await TokenSink.open(client.openTokens, streams);
+  },
+  emitTokens: (schedule: TokenSchedule) => tokenSource.emit(schedule),
+  awaitTokens: (tokensPerStream: number) => sink.waitFor(tokensPerStream),
+  endTokens: () => tokenSource.end(),
+  closeTokens: () => sink.close(),
+  // Separate requests, so that sending the latencies does not count as CPU time of the calls.
   result: () => burst,
+  takeTokens: (schedule: TokenSchedule) => sink.take(schedule),
+  fullCollections: countFullCollections(),
 });
+
+function orderCall(items: number): () => Promise<void> {
+  const { echo } = client;
+  if (echo === undefined) throw new Error(`${system} cannot send orders`);
+  const order = makeOrder(items);
+  return async () => {
+    const reply = await echo(order);
+    if (reply.items?.length !== items) throw new Error(`wrong reply: ${JSON.stringify(reply)}`);
+  };
+}
+
+function imageCall(side: ImageSide): () => Promise<void> {
+  const { images } = client;
+  if (images === undefined) throw new Error(`${system} cannot send images`);
+  return () => callWithImage(images, side);
+}
 
 /** A schema that omits a field would save its system work. Connect adds `$typeName` to its messages. */
 async function checkEcho(echo: Echo): Promise<void> {

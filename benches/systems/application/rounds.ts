@@ -27,13 +27,19 @@ export class Rounds {
     this.figures.push(figures);
   }
 
-  addBurst({ calls, elapsedMs, cpuUs, clientCpuUs, answeredPercent, latenciesMs }: MeasuredBurst): void {
+  /** @param item what the burst's `calls` are, for the names of the metrics */
+  addBurst(burst: MeasuredBurst, item: 'Call' | 'Message' = 'Call'): void {
+    const { calls, elapsedMs, cpuUs, clientCpuUs, fullCollections, answeredPercent, latenciesMs } = burst;
     const cpu = [
-      { metric: 'cpuUsPerCall', value: cpuUs / calls, unit: 'us' },
-      { metric: 'clientCpuUsPerCall', value: clientCpuUs / calls, unit: 'us' },
+      { metric: `cpuUsPer${item}`, value: cpuUs / calls, unit: 'us' },
+      { metric: `clientCpuUsPer${item}`, value: clientCpuUs / calls, unit: 'us' },
     ];
     if (answeredPercent === undefined || latenciesMs === undefined) {
-      this.add([{ metric: 'rps', value: (1_000 * calls) / elapsedMs, unit: 'calls/s' }, ...cpu]);
+      this.add([
+        { metric: 'rps', value: (1_000 * calls) / elapsedMs, unit: 'calls/s' },
+        ...cpu,
+        { metric: 'fullGcsPer100Calls', value: (100 * fullCollections) / calls, unit: 'GCs' },
+      ]);
       return;
     }
     this.latenciesMs.push(latenciesMs);

@@ -1,5 +1,7 @@
 import type { TlsMaterial } from '../types.js';
+import type { ImageCalls } from './images.js';
 import type { Order } from './order.js';
+import type { OpenTokens } from './tokens.js';
 
 /** The roles of one system. Each runs in a separate process. */
 export interface Stack {
@@ -10,11 +12,13 @@ export interface Stack {
   startClient(member: Member): Promise<Client>;
 }
 
-/** A system has only the methods that its cases need. */
+/** A system has only the methods that its cases need. All except `echo` call the first worker. */
 export interface Client {
   readonly echo?: Echo;
   readonly upload?: Transfer;
   readonly download?: Transfer;
+  readonly images?: ImageCalls;
+  readonly openTokens?: OpenTokens;
 }
 
 export interface Hub {
@@ -34,7 +38,7 @@ export interface Member {
 
 export type Echo = (order: Order) => Promise<Order>;
 
-/** Streams to or from a worker, always the same one. Resolves to the number of bytes that the receiver has counted. */
+/** Streams to or from a worker. Resolves to the number of bytes that the receiver has counted. */
 export type Transfer = (sizeBytes: number) => Promise<number>;
 export type Direction = 'upload' | 'download';
 

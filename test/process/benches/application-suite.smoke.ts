@@ -29,6 +29,21 @@ describe('npm run bench -- application', function () {
     expect(findValue(rows, 'one-call', 'matrixai', 'wallMs/nats')).to.be.above(0);
   });
 
+  it('the smoke size yields the cases with images and tokens for Flotilla and its peers', async () => {
+    const systems = ['matrixai', 'grpc-js', 'https'];
+    const images = ['request-1MB-c4', 'reply-1MB-c4'];
+    const { rows } = await smokeRows('application', `--case=tokens-500,${images.join()}`, `--system=${systems.join()}`);
+    for (const system of systems)
+      expect(findValue(rows, 'tokens-500', system, 'answered'), system).to.be.within(0, 100);
+    for (const name of images) {
+      for (const system of systems) {
+        expect(findValue(rows, name, system, 'rps'), `${name} ${system}`).to.be.above(0);
+        expect(findValue(rows, name, system, 'fullGcsPer100Calls'), `${name} ${system}`).to.be.at.least(0);
+      }
+      expect(findValue(rows, name, 'matrixai', 'rps/https'), name).to.be.above(0);
+    }
+  });
+
   it('runs every process of a baseline from its package', async () => {
     const dir = await mkdtemp(join(tmpdir(), 'flotilla-baseline-'));
     try {

@@ -2,11 +2,20 @@ import { expect } from 'chai';
 import { openBurst } from '../../../benches/harness/burst.js';
 import { findValue } from '../../../benches/harness/row.js';
 import { compareSystems } from '../../../benches/systems/application/comparison.js';
+import { callWithImage, getImage, type ImageCalls, putImage } from '../../../benches/systems/application/images.js';
 import { makeOrder, ORDER_ITEMS } from '../../../benches/systems/application/order.js';
 import { Rounds } from '../../../benches/systems/application/rounds.js';
 
 describe('the application benchmark', () => {
-  const BURST = { calls: 1, elapsedMs: 1, cpuUs: 1, clientCpuUs: 1, answeredPercent: 100, latenciesMs: [1] };
+  const BURST = {
+    calls: 1,
+    elapsedMs: 1,
+    cpuUs: 1,
+    clientCpuUs: 1,
+    fullCollections: 0,
+    answeredPercent: 100,
+    latenciesMs: [1],
+  };
   const roundsOf = (...bursts: Partial<typeof BURST>[]) => {
     const rounds = new Rounds('case', 'system');
     for (const burst of bursts) rounds.addBurst({ ...BURST, ...burst });
@@ -18,6 +27,29 @@ describe('the application benchmark', () => {
     for (const [size, items] of Object.entries(ORDER_ITEMS)) {
       expect(JSON.stringify(makeOrder(items)).length / Number.parseInt(size, 10)).to.be.within(1_000, 1_100);
     }
+  });
+
+  it('rejects a call whose image arrives incomplete', async () => {
+    const outcomeOf = (calls: ImageCalls) =>
+      Promise.all((['request', 'reply'] as const).map((side) => callWithImage(calls, side).then(() => 'ok', String)));
+    expect(await outcomeOf({ put: putImage, get: getImage })).to.deep.equal(['ok', 'ok']);
+    const truncating: ImageCalls = {
+      put: ({ name, data }) => putImage({ name, data: data.subarray(1) }),
+      get: async (name) => ({ name, data: new Uint8Array(999_999) }),
+    };
+    for (const outcome of await outcomeOf(truncating)) expect(outcome).to.contain('with 999999 bytes');
+  });
+
+  it('reports the full garbage collections of a closed loop per 100 calls', () => {
+    const rounds = new Rounds('case', 'system');
+    rounds.addBurst({ calls: 200, elapsedMs: 500, cpuUs: 1_000, clientCpuUs: 400, fullCollections: 18 });
+    expect(valuesOf(rounds)).to.include({ rps: 400, cpuUsPerCall: 5, fullGcsPer100Calls: 9 });
+  });
+
+  it('reports the CPU time of token streams per message', () => {
+    const rounds = new Rounds('case', 'system');
+    rounds.addBurst({ ...BURST, calls: 10, cpuUs: 500, clientCpuUs: 200 }, 'Message');
+    expect(valuesOf(rounds)).to.include({ cpuUsPerMessage: 50, clientCpuUsPerMessage: 20, p50Ms: 1, p99Ms: 1 });
   });
 
   it('reports no latency, CPU time or ratio for an overloaded system', () => {
