@@ -39,6 +39,8 @@ export interface BenchOptions {
   readonly baselineDir: string | undefined;
   /** The emulated round-trip time between the processes; `undefined` for plain loopback. */
   readonly roundTripMs: number | undefined;
+  /** The number of small records that each client and worker keeps alive. */
+  readonly liveObjects: number;
   /** The loads to offer, as multiples of the capacity; empty for all. */
   readonly loads: readonly string[];
   /** Calls per second for an open loop; `undefined` for a closed loop. */
@@ -74,6 +76,7 @@ export interface SuiteNames {
   readonly loads?: readonly string[];
   readonly acceptsBaseline?: boolean;
   readonly acceptsRoundTrip?: boolean;
+  readonly acceptsLiveObjects?: boolean;
   /** Replaces the default of `--collect`. */
   readonly collectAfterBytes?: number;
   /** Replaces the usual defaults, except with `--smoke`. */
@@ -107,6 +110,9 @@ export function parseBenchArguments(
   if (roundTrip !== undefined && names.acceptsRoundTrip !== true) {
     throw new UsageError(`the ${suite} suite has no --round-trip`);
   }
+  if (values['live-objects'] !== undefined && names.acceptsLiveObjects !== true) {
+    throw new UsageError(`the ${suite} suite has no --live-objects`);
+  }
   const smoke = values.smoke === true;
   const defaults = smoke ? undefined : names.defaults;
   const seconds = numberFlag('seconds', values.seconds, smoke ? 0.2 : (defaults?.seconds ?? 2), 0.05, 3_600);
@@ -134,6 +140,7 @@ export function parseBenchArguments(
     ),
     baselineDir: values.baseline,
     roundTripMs: roundTrip === undefined ? undefined : numberFlag('round-trip', roundTrip, 0, 1, 1_000),
+    liveObjects: integerFlag('live-objects', values['live-objects'], 0, 0, 5_000_000),
     loads: listFlag('load', values.load, loads),
     ratePerSecond: values.rate === undefined ? undefined : numberFlag('rate', values.rate, 0, 1, 10_000_000),
     busyProcesses: integerFlag('busy', values.busy, 0, 0, 256),
@@ -174,6 +181,7 @@ options
   --baseline DIR also run the package in DIR/lib in the application suite and in the fleet suite's recovery-100 and idle,
                  and show the ratios to it
   --round-trip N put the application suite's processes on an emulated path with a round-trip time of N ms
+  --live-objects N   keep N small records alive in each client and worker of the application suite (default 0)
   --load N       offer only this multiple of the capacity in the overload suite, after 0.5: 1.5, 3 or 10
   --rate N       start N calls per second, and measure latency from the scheduled start (open loop)
   --busy N       run N CPU-bound processes during the measurements of the snapshot suite (default 0)
@@ -183,7 +191,7 @@ options
   --long-packets auto|off|bulk|directors|all   transport.longPackets (default auto)
   --buffer N     transport.socketBufferBytes: 212992 is what Linux grants unless net.core.rmem_max was raised
   --collect N    transport.collectAfterBytes (default 6291456, as in flotilla director and worker); the library and
-                 the application suite have 0
+                 the application suite have 0, and its system matrixai-collect always has 3145728
   --plot FILE    draw the results as an SVG image
   --profile DIR  write a CPU profile of each process, and print where the time went
   --json FILE    write the results as a JSON array of { suite, case, system, metric, value, unit }; a median of
@@ -221,6 +229,7 @@ function parse(argv: readonly string[]) {
         system: { type: 'string', multiple: true },
         baseline: { type: 'string' },
         'round-trip': { type: 'string' },
+        'live-objects': { type: 'string' },
         load: { type: 'string', multiple: true },
         rate: { type: 'string' },
         busy: { type: 'string' },

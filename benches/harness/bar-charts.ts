@@ -55,6 +55,7 @@ const LABELS: Readonly<Record<string, string>> = {
   flotilla: 'Flotilla',
   addon: 'Flotilla (addon)',
   matrixai: 'Flotilla (matrixai)',
+  'matrixai-collect': 'Flotilla (forced GC)',
   tcp: 'Flotilla (TCP)',
   floor: 'Node.js floor',
   'grpc-go-tuned': 'grpc-go, tuned',

@@ -16,6 +16,7 @@ import { Deployment } from '../systems/application/deployment.js';
 import type { Load } from '../systems/application/node-process.js';
 import { ORDER_ITEMS } from '../systems/application/order.js';
 import { Rounds } from '../systems/application/rounds.js';
+import { VARIANTS } from '../systems/application/variants.js';
 import { runnableSystems } from '../systems/flotilla/engines.js';
 import { baselineEntries, ownEntries } from '../systems/flotilla/entries.js';
 import { TRANSPORTS, useTransport } from '../systems/flotilla/transport.js';
@@ -65,9 +66,10 @@ const GOALS: readonly Goal[] = [
 export const applicationSuite: Suite = {
   cases: CASES.map((each) => each.case),
   systems: ['matrixai', 'addon', ...PEERS],
-  onRequest: ['tcp'],
+  onRequest: ['tcp', ...Object.keys(VARIANTS)],
   acceptsBaseline: true,
   acceptsRoundTrip: true,
+  acceptsLiveObjects: true,
   collectAfterBytes: 0,
   defaults: { seconds: 0.25, warmupSeconds: 0.03, rounds: 12 },
   charts: CASES,
@@ -103,6 +105,7 @@ function describeRun(options: BenchOptions): string {
     `one client, ${WORKERS} workers, mutual TLS 1.3; ${options.settleSeconds} s of load, then ${describe(options)}; ` +
     `cN: N callers, rN: open loop at N calls/s; cN, r300 and tokens are sustained: ${describe(timingOf('sustained', options))}` +
     (options.roundTripMs === undefined ? '' : `; round trip ${options.roundTripMs} ms`) +
+    (options.liveObjects === 0 ? '' : `; ${formatValue(options.liveObjects)} live objects per client and worker`) +
     (options.baselineDir === undefined ? '' : `; baseline ${options.baselineDir}`)
   );
 }
@@ -124,6 +127,7 @@ async function runApplication(options: BenchOptions, progress: Progress): Promis
     for (const deployment of deployments) {
       progress.show(`starting ${deployment.name}`);
       await deployment.start(certificates, options.smoke ? 1 : WORKERS, link?.launcher);
+      await deployment.fillHeaps(options.liveObjects);
     }
     const { files: oneCallFiles } = await certificates.issue('client', 'one-call');
     progress.show('warming up');
@@ -168,7 +172,7 @@ async function planDeployments(options: BenchOptions, progress: Progress): Promi
       continue;
     }
     deployments.push(new Deployment(system, system, entries));
-    if (baseline !== undefined && system in TRANSPORTS) {
+    if (baseline !== undefined && (system in TRANSPORTS || system in VARIANTS)) {
       deployments.push(new Deployment(`${system}-baseline`, system, baseline));
     }
   }
@@ -243,7 +247,7 @@ async function measureRound(
 }
 
 function takesPart(deployment: Deployment, { kind }: ApplicationCase): boolean {
-  if (kind === 'one-call') return deployment.hasHub;
+  if (kind === 'one-call') return deployment.hasOneCall;
   if (kind === 'images' || kind === 'tokens') return deployment.hasMedia;
   return kind === 'stream' ? deployment.hasStreams : deployment.hasOrders;
 }

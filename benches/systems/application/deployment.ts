@@ -10,6 +10,7 @@ import type { TlsMaterial } from '../types.js';
 import type { Load } from './node-process.js';
 import { type Direction, HOST, type Hub, type Member } from './stack.js';
 import type { TokenLoad, TokenSchedule } from './tokens.js';
+import { VARIANTS } from './variants.js';
 
 interface Cost {
   /** Of all processes. */
@@ -28,6 +29,8 @@ const TOKENS_DELAY_MS = 20;
 export class Deployment {
   /** The column in the results. */
   readonly name: string;
+  /** The name of a system or of a variant. */
+  private readonly configuration: string;
   private readonly system: string;
   private readonly entries: Entries;
   private readonly children: Child[] = [];
@@ -37,14 +40,20 @@ export class Deployment {
   private hubPort = 0;
   private launcher: Launcher = [];
 
-  constructor(name: string, system: string, entries: Entries) {
+  constructor(name: string, configuration: string, entries: Entries) {
     this.name = name;
-    this.system = system;
+    this.configuration = configuration;
+    this.system = VARIANTS[configuration]?.of ?? configuration;
     this.entries = entries;
   }
 
-  get hasHub(): boolean {
+  private get hasHub(): boolean {
     return this.system in TRANSPORTS || this.system === 'nats';
+  }
+
+  /** The options of a variant do not reach the one-call process. */
+  get hasOneCall(): boolean {
+    return this.hasHub && !(this.configuration in VARIANTS);
   }
 
   get hasOrders(): boolean {
@@ -82,6 +91,11 @@ export class Deployment {
     await this.client.request('startClient', await member('client', 'client'));
   }
 
+  /** Makes the client and each worker keep this many small records alive. */
+  async fillHeaps(records: number): Promise<void> {
+    await Promise.all([this.client, ...this.workers].map((child) => child.request('fillHeap', records)));
+  }
+
   run(load: Load, durationMs: number): Promise<MeasuredBurst> {
     return this.measure('run', { load, durationMs });
   }
@@ -112,7 +126,7 @@ export class Deployment {
     return burst;
   }
 
-  /** Measures a new process that makes one call. Only for a system with a hub. */
+  /** Measures a new process that makes one call. Requires `hasOneCall`. */
   runOneCall(files: TlsMaterial): Promise<Figure[]> {
     return measureOneCall({ system: this.system, address: `${HOST}:${this.hubPort}` }, files, this.entries.client);
   }
@@ -163,7 +177,8 @@ export class Deployment {
   }
 
   private spawn(id: string): Child {
-    const child = new Child(`${this.name} ${id}`, './node-process.js', import.meta.url, [this.system], this.launcher);
+    const args = [this.configuration];
+    const child = new Child(`${this.name} ${id}`, './node-process.js', import.meta.url, args, this.launcher);
     this.children.push(child);
     return child;
   }

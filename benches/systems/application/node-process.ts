@@ -1,21 +1,26 @@
-/** Entry point of every process of the application suite. Its argument is the system, and the first request sets its role. */
+/** Entry point of every process of the application suite. Its argument is a system or variant, and a request sets its role. */
 import { deepStrictEqual } from 'node:assert';
 import { type Burst, closedBurst, openBurst } from '../../harness/burst.js';
 import { serveRequests } from '../../harness/child.js';
-import { TRANSPORTS, useTransportOf } from '../flotilla/transport.js';
+import { TRANSPORTS, useTransport, useTransportOf } from '../flotilla/transport.js';
 import { countFullCollections } from './full-collections.js';
 import { callWithImage, type ImageSide } from './images.js';
+import { fillHeap } from './live-objects.js';
 import { makeOrder } from './order.js';
 import type { Client, Direction, Echo, Member, Stack } from './stack.js';
 import { TokenSink } from './token-sink.js';
 import { tokenSource } from './token-source.js';
 import type { TokenSchedule } from './tokens.js';
+import { VARIANTS } from './variants.js';
 
 type Payload = { readonly items: number } | { readonly image: ImageSide };
 export type Load = Payload & ({ readonly callers: number } | { readonly ratePerSecond: number });
 
-const [system = ''] = process.argv.slice(2);
+const [configuration = ''] = process.argv.slice(2);
+const variant = VARIANTS[configuration];
+const system = variant?.of ?? configuration;
 useTransportOf(system);
+if (variant !== undefined) useTransport(variant.transport);
 const { stack }: { stack: Stack } = await import(`./${system in TRANSPORTS ? 'flotilla' : system}.js`);
 let client: Client;
 let burst: Burst;
@@ -28,6 +33,7 @@ serveRequests({
     client = await stack.startClient(member);
     if (client.echo !== undefined) await checkEcho(client.echo);
   },
+  fillHeap,
   run: async ({ load, durationMs }: { load: Load; durationMs: number }) => {
     const call = 'image' in load ? imageCall(load.image) : orderCall(load.items);
     burst = await ('callers' in load

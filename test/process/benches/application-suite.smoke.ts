@@ -44,6 +44,17 @@ describe('npm run bench -- application', function () {
     }
   });
 
+  it('compares streams with and without forced garbage collections in filled heaps', async () => {
+    const { rows, outcome } = await smokeRows(
+      'application',
+      '--case=upload-100MB',
+      '--system=matrixai,matrixai-collect',
+      '--live-objects=1000',
+    );
+    expect(outcome.stdout).to.contain('1,000 live objects');
+    expect(findValue(rows, 'upload-100MB', 'matrixai-collect', 'throughput/matrixai')).to.be.above(0);
+  });
+
   it('runs every process of a baseline from its package', async () => {
     const dir = await mkdtemp(join(tmpdir(), 'flotilla-baseline-'));
     try {

@@ -26,6 +26,7 @@ describe('the benchmark command line', () => {
       systems: [],
       baselineDir: undefined,
       roundTripMs: undefined,
+      liveObjects: 0,
       loads: [],
       ratePerSecond: undefined,
       busyProcesses: 0,
@@ -40,6 +41,13 @@ describe('the benchmark command line', () => {
     const options = parseBenchArguments(['rpc', '--case', 'a,c', '--case', 'b', '--system=y'], SUITES);
     expect(options?.cases).to.deep.equal(['a', 'c', 'b']);
     expect(options?.systems).to.deep.equal(['y']);
+  });
+
+  it('accepts live objects only for a suite that fills its heaps', () => {
+    const argv = ['rpc', '--live-objects', '300000'];
+    const suites = { rpc: { ...SUITES.rpc, acceptsLiveObjects: true } };
+    expect(parseBenchArguments(argv, suites)?.liveObjects).to.equal(300_000);
+    expect(() => parseBenchArguments(argv, SUITES)).to.throw(UsageError, 'has no --live-objects');
   });
 
   it('accepts a baseline only for a suite that measures one', () => {
