@@ -46,14 +46,14 @@ describe('an idempotent call at a silent worker', () => {
 
   for (const winner of ['first', 'second'] as const) {
     it(`keeps its input for the other attempt when the ${winner} worker has answered`, async () => {
-      const input = { text: 'x'.repeat(100_000) };
+      const input = Buffer.alloc(100_000, 'x');
       const { result, first, besides, silence } = calling(6, {}, input);
       await silence(first);
       const second = besides(first);
       const [answering, late] = winner === 'first' ? [first, second] : [second, first];
       answering.answer('done');
       await result;
-      expect(late.calls[0]?.lateInput()).to.deep.equal(input);
+      expect(input.equals(late.calls[0]?.lateInput() as Buffer)).to.equal(true);
     });
   }
 
