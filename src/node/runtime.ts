@@ -172,7 +172,7 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
       quic === undefined || settings.network.isolation === 'streams'
         ? undefined
         : await createQuicEndpoint({ ...common, listen: bulkListen, transport: transport.bulk, trafficClass: 'bulk' });
-    const leavePool = blocks.join({ clock: systemClock, spareBytesMax: buffers.bytesMax * SPARE_SHARE });
+    const leavePool = blocks.join({ spareBytesMax: buffers.bytesMax * SPARE_SHARE });
     return { ...runtime, bulkEndpoint, stopWarnings: startExpiryWarnings(warnings), leavePool };
   } catch (error) {
     await endpoint.close();

@@ -1,5 +1,5 @@
 import { performance as nodePerformance } from 'node:perf_hooks';
-import type { Clock, Timer } from '../base/index.js';
+import { blocks, type Clock, type Timer } from '../base/index.js';
 import { readSchedulerTimes } from './scheduler-times.js';
 import { WallTime } from './time/readings.js';
 import { clearTimeout, performance, realDateMs, setImmediate, setTimeout } from './time/real-timers.js';
@@ -27,6 +27,9 @@ export const systemClock: Clock = {
     return { cancel: () => timer.cancel() };
   },
 };
+
+// The pool is in a pure module, which cannot import a clock.
+blocks.trimWith(systemClock);
 
 /** A clock for measuring this process, which a test's fake timers do not affect. Its timers do not keep the process alive. */
 export const measuringClock: Pick<Clock, 'nowMs' | 'setTimer'> = {

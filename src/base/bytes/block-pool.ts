@@ -12,7 +12,8 @@ export class BlockPool {
   spareBytes = 0;
   private spareBytesMax = SPARE_BYTES_DEFAULT;
   private readonly classes: (SizeClass | undefined)[] = new Array(CLASS_COUNT).fill(undefined);
-  private readonly users = new Set<PoolUser>();
+  private readonly limits = new Set<PoolLimit>();
+  private clock: Pick<Clock, 'setTimer'> | undefined;
   private timer: Timer | undefined;
 
   /** Returns a block of at least `bytes`. Above 2 KiB, it is at most 25 % and {@link BLOCK_HEADROOM_BYTES} larger. */
@@ -37,20 +38,24 @@ export class BlockPool {
     if (this.timer === undefined) this.scheduleTrim();
   }
 
+  /** From now on, the pool drops the blocks that it has not needed for a few seconds. */
+  trimWith(clock: Pick<Clock, 'setTimer'>): void {
+    this.clock = clock;
+  }
+
   /**
-   * Registers a node of this process. The pool keeps as much as the largest of them allows, and drops the blocks that it has not
-   * needed for a few seconds. Returns the function that ends the registration.
+   * Registers a node, and returns the function that ends the registration. The pool keeps as much as its largest node allows.
    */
-  join(user: PoolUser): () => void {
-    this.users.add(user);
-    this.onUsersChanged();
+  join(node: PoolLimit): () => void {
+    this.limits.add(node);
+    this.onLimitsChanged();
     return () => {
-      if (this.users.delete(user)) this.onUsersChanged();
+      if (this.limits.delete(node)) this.onLimitsChanged();
     };
   }
 
-  private onUsersChanged(): void {
-    const limits = [...this.users].map(({ spareBytesMax }) => spareBytesMax);
+  private onLimitsChanged(): void {
+    const limits = [...this.limits].map(({ spareBytesMax }) => spareBytesMax);
     this.spareBytesMax = limits.length === 0 ? SPARE_BYTES_DEFAULT : Math.max(...limits);
     this.timer?.cancel();
     this.timer = undefined;
@@ -59,9 +64,7 @@ export class BlockPool {
   }
 
   private scheduleTrim(): void {
-    if (this.users.size === 0) return;
-    const [user] = this.users;
-    this.timer = user?.clock.setTimer(TRIM_INTERVAL_MS, () => this.trim(), { unref: true });
+    this.timer = this.clock?.setTimer(TRIM_INTERVAL_MS, () => this.trim(), { unref: true });
   }
 
   private trim(): void {
@@ -75,8 +78,7 @@ export class BlockPool {
   }
 }
 
-interface PoolUser {
-  readonly clock: Pick<Clock, 'setTimer'>;
+interface PoolLimit {
   readonly spareBytesMax: number;
 }
 
@@ -93,7 +95,7 @@ export const BLOCK_HEADROOM_BYTES = 256;
 /** The round sizes are 2 KiB, 2.5 KiB, 3 KiB, 3.5 KiB, 4 KiB, 5 KiB and so on: four for each power of two. */
 const SMALLEST_BITS = 11;
 const CLASS_COUNT = 4 * (32 - SMALLEST_BITS) + 1;
-/** The limit without a node, when only an endpoint or a log is used. */
+/** The limit without a node, as in a runner or a program with a bare endpoint. */
 const SPARE_BYTES_DEFAULT = 32 * 1024 * 1024;
 const TRIM_INTERVAL_MS = 2_000;
 
@@ -111,5 +113,5 @@ function blockBytesOf(index: number): number {
   return (4 + (index & 3)) * quarterBytes + BLOCK_HEADROOM_BYTES;
 }
 
-/** The pool of this process. */
+/** The pool of this thread. It gets the system clock when that is loaded. */
 export const blocks = new BlockPool();

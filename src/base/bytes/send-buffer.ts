@@ -94,7 +94,7 @@ export class SendBuffer {
   }
 }
 
-/** Returns a block for `size` bytes. Its size is a power of two, so that a buffer that grows is copied only a few times. */
+/** Returns a block for `size` bytes. It rounds up to a power of two, so that a growing buffer is copied only a few times. */
 function blockFor(size: number, currentBytes: number): Buffer {
   const capacity = 2 ** Math.ceil(Math.log2(Math.max(size, currentBytes + 1)));
   return capacity <= OWN_BYTES_MAX ? Buffer.allocUnsafeSlow(capacity) : blocks.acquire(capacity);

@@ -20,7 +20,8 @@ export interface MessageReceiver {
 }
 
 /**
- * Encodes a value, or a result of {@link captureMessage}, for a receiver. The result is valid until the next encoding.
+ * Encodes a value, or a result of {@link captureMessage}, for a receiver. The result is valid until the next encoding or
+ * microtask.
  *
  * The size limit applies to a message as MessagePack, so that it does not depend on the receiver's release. A message is
  * therefore packed only if it is certain to be within the limit.

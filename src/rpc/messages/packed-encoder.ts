@@ -15,7 +15,7 @@ import { isCopiedAsFields, isLiteral, isPlainString } from '../wire/sendable.js'
 import { collectionWeight, numberKeyWeight, objectWeight, WEIGHT } from '../wire/weights.js';
 
 /**
- * Encodes a message in the packed format. The result is valid until the next call.
+ * Encodes a message in the packed format. The result is valid until the next call or microtask.
  *
  * Returns `undefined` if the message has an unusual value or exceeds a limit. It must then be encoded as MessagePack, which
  * is also the source of all errors.

@@ -3,7 +3,7 @@
  * compressed payload is `| algorithm u8 | size of the message u32 | bytes |`, and its frame has the flag COMPRESSED.
  */
 import { constants, deflateRaw, deflateRawSync, gunzipSync, gzip, gzipSync, inflateRawSync } from 'node:zlib';
-import { copyBytes, RpcError, type SendBuffer } from '../../base/index.js';
+import { assert, copyBytes, RpcError, type SendBuffer } from '../../base/index.js';
 import type { MethodDefinition } from '../service.js';
 import { CapturedMessage } from '../wire/captured-message.js';
 import { undecodable } from '../wire/faults.js';
@@ -79,6 +79,7 @@ const WORTHWHILE_SHARE = 0.7;
 
 export function appendMessage(out: SendBuffer, encoded: EncodedMessage): void {
   const size = encodedBytes(encoded);
+  assert(size > 0, 'a message that has not been released');
   const at = out.reserve(size);
   const { bytes, start, end, tail } = encoded;
   copyBytes(bytes, start, end, out.bytes, at);
@@ -109,7 +110,7 @@ export function frameBytes(payload: Payload): number {
 /** A payload that depends neither on the encoder's buffer nor on the sender's value, and so can wait. */
 export class PayloadCopy {
   readonly payload: Payload;
-  /** `undefined` if the original could wait already. That has another owner. */
+  /** The copy that this object has made. A compressed or captured payload needs none, and is not released here. */
   private readonly own: CapturedMessage | undefined;
 
   constructor(original: Payload) {

@@ -2,8 +2,8 @@ import { blocks, copyBytes } from '../../base/index.js';
 import type { Dialect } from './marks.js';
 
 /**
- * An encoded message: `bytes[start, end)` in the buffer of the encoder, then `tail`. Copy it before the next message is
- * encoded.
+ * An encoded message: `bytes[start, end)` in the buffer of the encoder, then `tail`. Copy it synchronously, and before
+ * the next message is encoded.
  */
 export interface EncodedMessage {
   readonly bytes: Buffer;
@@ -22,7 +22,7 @@ export interface EncodedMessage {
  *
  * - `collected`: in memory that is left to the garbage collector. Small messages share a slab.
  * - `unshared`: the same, but never in a slab.
- * - `pooled`: in a block of the pool, unless they are few. Whoever creates the message owns it, and calls `release`.
+ * - `pooled`: in a block of the pool, or in a slab if the message is small. Its creator owns it, and calls `release`.
  */
 export type MessageMemory = 'collected' | 'unshared' | 'pooled';
 

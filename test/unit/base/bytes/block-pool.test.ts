@@ -71,8 +71,8 @@ describe('base: the pool of blocks', () => {
 
   it('has one limit for all sizes, which is that of the largest node', () => {
     const pool = new BlockPool();
-    pool.join({ clock: manualClock(), spareBytesMax: 3 * MiB });
-    const leave = pool.join({ clock: manualClock(), spareBytesMax: 6 * MiB });
+    pool.join({ spareBytesMax: 3 * MiB });
+    const leave = pool.join({ spareBytesMax: 6 * MiB });
     use(pool, 4, MiB);
     use(pool, 100, 64 * KiB);
     expect(pool.spareBytes).to.be.within(6 * MiB - 65 * KiB, 6 * MiB);
@@ -84,7 +84,8 @@ describe('base: the pool of blocks', () => {
   it('shrinks to the blocks that are still needed, and needs no timer when it is empty', () => {
     const pool = new BlockPool();
     const clock = manualClock();
-    pool.join({ clock, spareBytesMax: 100 * MiB });
+    pool.trimWith(clock);
+    pool.join({ spareBytesMax: 100 * MiB });
     const [block] = use(pool, 32, MiB) as [Buffer];
     clock.fire();
     expect(pool.spareBytes).to.equal(32 * block.length);
@@ -95,10 +96,22 @@ describe('base: the pool of blocks', () => {
     expect([pool.spareBytes, clock.hasTimer]).to.deep.equal([0, false]);
   });
 
+  it('shrinks also without a node, as in a runner', () => {
+    const pool = new BlockPool();
+    const clock = manualClock();
+    pool.trimWith(clock);
+    use(pool, 64, MiB);
+    expect(pool.spareBytes).to.be.within(30 * MiB, 32 * MiB);
+    clock.fire();
+    clock.fire();
+    expect(pool.spareBytes).to.equal(0);
+  });
+
   it('keeps no block and no timer of a node that has left', () => {
     const pool = new BlockPool();
     const clock = manualClock();
-    const leave = pool.join({ clock, spareBytesMax: 100 * MiB });
+    pool.trimWith(clock);
+    const leave = pool.join({ spareBytesMax: 100 * MiB });
     use(pool, 2, MiB);
     expect(clock.hasTimer).to.equal(true);
     leave();
