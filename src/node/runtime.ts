@@ -83,7 +83,7 @@ export interface NodeRuntime {
   readonly flushSessions?: () => void;
   /** Stops the certificate expiry warnings. */
   readonly stopWarnings?: () => void;
-  /** Ends the node's use of the process's pool of blocks. @internal */
+  /** Ends the node's use of the thread's pool of blocks. @internal */
   readonly leavePool?: () => void;
 }
 
@@ -180,7 +180,7 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
   }
 }
 
-/** The spare blocks that the process may keep, relative to the node's buffer memory. */
+/** The spare blocks that the pool may keep, relative to the node's buffer memory. */
 const SPARE_SHARE = 0.5;
 
 /** These options are validated later, by the modules that use them. */

@@ -28,9 +28,6 @@ export const systemClock: Clock = {
   },
 };
 
-// The pool is in a pure module, which cannot import a clock.
-blocks.trimWith(systemClock);
-
 /** A clock for measuring this process, which a test's fake timers do not affect. Its timers do not keep the process alive. */
 export const measuringClock: Pick<Clock, 'nowMs' | 'setTimer'> = {
   nowMs: () => performance.now(),
@@ -39,6 +36,9 @@ export const measuringClock: Pick<Clock, 'nowMs' | 'setTimer'> = {
     return { cancel: () => clearTimeout(timer) };
   },
 };
+
+// The pool is in a pure module, which cannot import a clock. Its timer may outlive all nodes, so a test must not see it.
+blocks.trimWith(measuringClock);
 
 /**
  * The date against which certificates are checked. A test that leaves `setImmediate` real has chosen what to fake, and can advance

@@ -113,5 +113,5 @@ function blockBytesOf(index: number): number {
   return (4 + (index & 3)) * quarterBytes + BLOCK_HEADROOM_BYTES;
 }
 
-/** The pool of this thread. It gets the system clock when that is loaded. */
+/** The pool of this thread. `src/system/clock.ts` gives it a clock. */
 export const blocks = new BlockPool();

@@ -1,6 +1,7 @@
 import { createHook } from 'node:async_hooks';
 import { mock } from 'node:test';
 import { expect } from 'chai';
+import { blocks } from '../../../src/base/index.js';
 import { measuringClock } from '../../../src/system/clock.js';
 import { systemClock } from '../../../src/system/index.js';
 
@@ -83,5 +84,22 @@ describe('systemClock', () => {
     expect(systemClock.idleMs!()).to.equal(startMs);
     while (systemClock.idleMs!() === startMs) await new Promise<void>((resolve) => systemClock.setTimer(2, resolve));
     expect(systemClock.idleMs!()).to.be.above(startMs);
+  });
+});
+
+describe('the timer of the pool of blocks', () => {
+  it('is not a fake timer, which a test would find after its nodes have closed', () => {
+    // This cancels a running timer.
+    blocks.join({ spareBytesMax: 0 })();
+    const real = globalThis.setTimeout;
+    let fakeTimers = 0;
+    globalThis.setTimeout = (() => ++fakeTimers) as unknown as typeof setTimeout;
+    try {
+      blocks.release(blocks.acquire(5_000));
+    } finally {
+      globalThis.setTimeout = real;
+    }
+    expect(blocks.spareBytes).to.be.above(0);
+    expect(fakeTimers).to.equal(0);
   });
 });
