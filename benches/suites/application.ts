@@ -102,7 +102,7 @@ function describeRun(options: BenchOptions): string {
   const describe = ({ rounds, seconds, warmupSeconds }: Timing): string =>
     `${rounds} interleaved rounds of ${formatValue(seconds)} s after ${warmupSeconds} s of warm-up`;
   return (
-    `one client, ${WORKERS} workers, mutual TLS 1.3; ${options.settleSeconds} s of load, then ${describe(options)}; ` +
+    `one client, ${WORKERS} workers (one for images, tokens and streams), mutual TLS 1.3; ${options.settleSeconds} s of load, then ${describe(options)}; ` +
     `cN: N callers, rN: open loop at N calls/s; cN, r300 and tokens are sustained: ${describe(timingOf('sustained', options))}` +
     (options.roundTripMs === undefined ? '' : `; round trip ${options.roundTripMs} ms`) +
     (options.liveObjects === 0 ? '' : `; ${formatValue(options.liveObjects)} live objects per client and worker`) +
