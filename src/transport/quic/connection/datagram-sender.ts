@@ -119,7 +119,7 @@ export class DatagramSender {
         this.hasBacklog = true;
         return 'more';
       }
-      const sent = isLong && !this.isProbeDue ? this.sendLong(native) : this.sendShort(native, startMs);
+      const sent = isLong && this.size?.isProbeDue !== true ? this.sendLong(native) : this.sendShort(native, startMs);
       if (sent === 'more') {
         if (source.state === 'closed' && this.isCloseStuck(native)) return 'done';
         continue;
@@ -151,10 +151,6 @@ export class DatagramSender {
         this.count(packet.length, 1);
       },
     );
-  }
-
-  private get isProbeDue(): boolean {
-    return this.size !== undefined && this.size.nextBytes > this.size.bytes;
   }
 
   private updatePathSize(native: NativeConnection, nowMs: number): void {

@@ -49,8 +49,12 @@ export class PathSize implements DatagramSize {
   /** The maximum size of the next packet. It is above `bytes` for a probe. */
   get nextBytes(): number {
     if (this.basePacketsLeft > 0) return BASE_BYTES;
-    const { sizeProbe } = this;
-    return sizeProbe !== undefined && sizeProbe.sizes.length < PROBES ? sizeProbe.bytes : this.bytes;
+    return this.isProbeDue ? (this.sizeProbe as SizeProbe).bytes : this.bytes;
+  }
+
+  /** Whether a search waits for packets in single datagrams: any that must have the base size, and then its probes. */
+  get isProbeDue(): boolean {
+    return this.sizeProbe !== undefined && this.sizeProbe.sizes.length < PROBES;
   }
 
   /** A packet was sent in one datagram. */

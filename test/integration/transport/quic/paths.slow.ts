@@ -4,6 +4,7 @@ import type { SocketAddress } from '../../../../src/base/index.js';
 import type { TransportOptions } from '../../../../src/node/standalone.js';
 import { UdpProxy } from '../../../../src/testing/udp-proxy.js';
 import type { Connection } from '../../../../src/transport/index.js';
+import type { PathSize } from '../../../../src/transport/quic/connection/path-size.js';
 import { skip } from '../../../support/skip.js';
 import { RawPeer, RawProxy } from './raw-peer.js';
 import {
@@ -232,6 +233,15 @@ describe('A path that silently drops large datagrams', () => {
       await echoUntilSize(connection, 1_252);
       const before = client.counters.fragmentsSent;
       while (client.counters.fragmentsSent < before + 500) await echoBytes(connection, 20_000);
+    });
+
+    it('finishes a search that begins while packets of the base size are due', async () => {
+      const { connection, client } = await narrowPath(1_472, { longPackets: 'all' });
+      while (client.counters.fragmentsSent < 500) await echoBytes(connection, 20_000);
+      const size = connection.datagramSize as PathSize;
+      size.restart(0);
+      size.useBaseSize(4);
+      await echoUntilSize(connection, 1_350);
     });
   });
 });
