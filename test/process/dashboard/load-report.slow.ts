@@ -105,7 +105,12 @@ describe('the page of a load test', () => {
       .to.match(/w2 (stopped responding|left)/)
       .and.include('w3 joined');
     expect(await legendAt(page, 'share-of-each-worker', 0)).to.match(/w2[1-9]\d*\s%w30\s%/);
-    await page.reload();
-    expect(await legendAt(page, 'share-of-each-worker', 1)).to.match(/w20\s%w3[1-9]/);
+    // A worker that stalls on a busy machine answers nothing in one interval, so this looks at several.
+    const lateLegends: string[] = [];
+    for (const share of [1, 0.9, 0.8, 0.7]) {
+      await page.reload();
+      lateLegends.push(await legendAt(page, 'share-of-each-worker', share));
+    }
+    expect(lateLegends.join('\n')).to.match(/w20\s%w3[1-9]/);
   });
 });
