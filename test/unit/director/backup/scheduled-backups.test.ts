@@ -1,11 +1,12 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setImmediate } from 'node:timers/promises';
+import { setTimeout } from 'node:timers/promises';
 import { expect } from 'chai';
 import { silentLogger } from '../../../../src/base/index.js';
 import { type BackupSettings, parseOptions } from '../../../../src/config/index.js';
 import { Backup } from '../../../../src/director/backup/backup.js';
 import { ScheduledBackups } from '../../../../src/director/backup/scheduled-backups.js';
+import { RESERVED_PREFIX, singleKey } from '../../../../src/metadata/index.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 import { temporaryDirectory } from '../../../support/certs.js';
 import { FakeCluster, type FakeMember } from '../../../support/fake-metadata.js';
@@ -17,9 +18,9 @@ class World {
   readonly clock = new SimulatedClock();
   readonly cluster = new FakeCluster(this.clock);
   readonly dir = temporaryDirectory();
-  /** How many backups are being made. */
-  running = 0;
   runningMax = 0;
+  /** How many backups are being made. */
+  private running = 0;
   private readonly opened: ScheduledBackups[] = [];
 
   director(id: string, options: Partial<BackupSettings> = {}): { member: FakeMember; backups: ScheduledBackups } {
@@ -44,18 +45,31 @@ class World {
     return existsSync(folder) ? readdirSync(folder) : [];
   }
 
-  /** Lets virtual time pass, and waits for files and commands on the way. */
+  /**
+   * Lets virtual time pass. While a director holds the backup lock, it waits for real files and commands, so virtual
+   * time then passes no faster than real time: otherwise one slow fsync would take hours.
+   */
   async until(condition: () => boolean, maxMs = 10 * HOUR_MS): Promise<void> {
     const endMs = this.clock.nowMs() + maxMs;
     while (!condition()) {
       if (this.clock.nowMs() > endMs) throw new Error('not in time');
-      await setImmediate();
-      await this.clock.advance(this.running > 0 ? 1 : 1_000);
+      if (this.isLocked()) {
+        await setTimeout(1);
+        await this.clock.advance(1);
+      } else {
+        await this.clock.runUntil(() => this.isLocked(), 1_000);
+      }
     }
   }
 
   close(): void {
     for (const backups of this.opened) backups.close();
+  }
+
+  private isLocked(): boolean {
+    const range = singleKey(`${RESERVED_PREFIX}backup/turn`);
+    const op = { type: 'range', range, limit: 0, revision: 0, keysOnly: true, countOnly: true } as const;
+    return this.cluster.leader?.machine.range(op, 'cluster').count === 1;
   }
 
   private async *counted(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
