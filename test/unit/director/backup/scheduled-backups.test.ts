@@ -111,6 +111,17 @@ describe('scheduled backups', () => {
     expect(world.filesOf('d2')).to.have.lengthOf(1);
   });
 
+  it('are not repeated by a director that has not seen the last one', async () => {
+    const first = world.director('d1');
+    const lagging = world.director('d2');
+    lagging.member.pause(true);
+    await world.until(() => first.backups.status?.last !== undefined);
+    const endMs = world.clock.nowMs() + HOUR_MS / 60;
+    await world.until(() => world.clock.nowMs() >= endMs);
+    expect(lagging.backups.status).to.equal(undefined);
+    expect([world.filesOf('d1').length, world.filesOf('d2').length]).to.deep.equal([1, 0]);
+  });
+
   it('that fail are reported to all and retried, by another director first', async () => {
     const file = join(world.dir, 'file');
     writeFileSync(file, '');
