@@ -18,9 +18,11 @@ class World {
   readonly clock = new SimulatedClock();
   readonly cluster = new FakeCluster(this.clock);
   readonly dir = temporaryDirectory();
-  runningMax = 0;
   /** How many backups are being made. */
-  private running = 0;
+  running = 0;
+  runningMax = 0;
+  /** Backups wait for this before their first chunk. */
+  stall = Promise.resolve();
   private readonly opened: ScheduledBackups[] = [];
 
   director(id: string, options: Partial<BackupSettings> = {}): { member: FakeMember; backups: ScheduledBackups } {
@@ -40,6 +42,18 @@ class World {
     return { member, backups };
   }
 
+  get lockHolder(): string | undefined {
+    const range = singleKey(`${RESERVED_PREFIX}backup/turn`);
+    const op = { type: 'range', range, limit: 0, revision: 0, keysOnly: false, countOnly: false } as const;
+    const lock = this.cluster.leader?.machine.range(op, 'cluster').items[0];
+    return lock && JSON.parse(Buffer.from(lock.value).toString()).by;
+  }
+
+  /** Whether a director gets the backup lock within `ms` of virtual time. Does not wait for files or commands. */
+  takesLock(id: string, ms: number): Promise<boolean> {
+    return this.clock.runUntil(() => this.lockHolder === id, ms);
+  }
+
   filesOf(id: string): string[] {
     const folder = join(this.dir, id);
     return existsSync(folder) ? readdirSync(folder) : [];
@@ -53,11 +67,11 @@ class World {
     const endMs = this.clock.nowMs() + maxMs;
     while (!condition()) {
       if (this.clock.nowMs() > endMs) throw new Error('not in time');
-      if (this.isLocked()) {
+      if (this.lockHolder === undefined) {
+        await this.clock.runUntil(() => this.lockHolder !== undefined, 1_000);
+      } else {
         await setTimeout(1);
         await this.clock.advance(1);
-      } else {
-        await this.clock.runUntil(() => this.isLocked(), 1_000);
       }
     }
   }
@@ -66,16 +80,11 @@ class World {
     for (const backups of this.opened) backups.close();
   }
 
-  private isLocked(): boolean {
-    const range = singleKey(`${RESERVED_PREFIX}backup/turn`);
-    const op = { type: 'range', range, limit: 0, revision: 0, keysOnly: true, countOnly: true } as const;
-    return this.cluster.leader?.machine.range(op, 'cluster').count === 1;
-  }
-
   private async *counted(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     this.running += 1;
     this.runningMax = Math.max(this.runningMax, this.running);
     try {
+      await this.stall;
       yield* chunks;
     } finally {
       this.running -= 1;
@@ -113,13 +122,24 @@ describe('scheduled backups', () => {
 
   it('are not repeated by a director that has not seen the last one', async () => {
     const first = world.director('d1');
-    const lagging = world.director('d2');
-    lagging.member.pause(true);
-    await world.until(() => first.backups.status?.last !== undefined);
-    const endMs = world.clock.nowMs() + HOUR_MS / 60;
-    await world.until(() => world.clock.nowMs() >= endMs);
-    expect(lagging.backups.status).to.equal(undefined);
-    expect([world.filesOf('d1').length, world.filesOf('d2').length]).to.deep.equal([1, 0]);
+    world.director('d2').member.pause(true);
+    await world.until(() => first.backups.status?.last !== undefined || world.lockHolder === 'd2');
+    expect(await world.takesLock('d2', HOUR_MS / 2)).to.equal(false);
+  });
+
+  it('keep their lock while they last, and lose it a minute after their director is gone', async () => {
+    const { backups } = world.director('d1');
+    let release = (): void => undefined;
+    world.stall = new Promise((resolve) => {
+      release = resolve;
+    });
+    await world.until(() => world.running === 1);
+    const second = world.director('d2');
+    expect(await world.takesLock('d2', HOUR_MS)).to.equal(false);
+    backups.close();
+    expect(await world.takesLock('d2', 61_000)).to.equal(true);
+    release();
+    await world.until(() => second.backups.status?.last?.director === 'd2');
   });
 
   it('that fail are reported to all and retried, by another director first', async () => {
