@@ -239,9 +239,19 @@ describe('A path that silently drops large datagrams', () => {
       const { connection, client } = await narrowPath(1_472, { longPackets: 'all' });
       while (client.counters.fragmentsSent < 500) await echoBytes(connection, 20_000);
       const size = connection.datagramSize as PathSize;
+      // A long packet counts neither as one of the base size nor as a probe, so it would only delay the search.
+      let longPacketsBeforeProbes = 0;
+      const onFragments = size.onFragments.bind(size);
+      size.onFragments = (bytes) => {
+        if (size.isProbeDue && bytes > size.bytesMax) longPacketsBeforeProbes += 1;
+        onFragments(bytes);
+      };
       size.restart(0);
       size.useBaseSize(4);
-      await echoUntilSize(connection, 1_350);
+      do {
+        await echoBytes(connection, 8_000);
+        expect(longPacketsBeforeProbes).to.equal(0);
+      } while (size.bytes !== 1_350 || !size.isSettled);
     });
   });
 });
