@@ -22,6 +22,7 @@ export {
   initCertificates,
 } from './init-certificates.js';
 export {
+  canProvideCertificate,
   ensureNodeCertificate,
   type NodeCertificateFiles,
   type NodeCertificateOptions,

@@ -56,6 +56,11 @@ export async function ensureNodeCertificate(options: NodeCertificateOptions): Pr
   return files;
 }
 
+/** Whether the directory has the certificate of node `id`, or an authority that can issue it. */
+export function canProvideCertificate(dir: string, id: string): boolean {
+  return existsSync(nodeFiles(dir, id).certFile) || existsSync(caFiles(dir).keyFile);
+}
+
 /**
  * Renews a certificate if the authority in the directory issued it and can be read. Otherwise the old one is used while
  * it is valid.
@@ -203,7 +208,7 @@ function invalidError(file: string, what: string): FlotillaError {
  */
 export function workerCertificateId(dir: string, id: string): string {
   const shared = id.replace(/-\*$/, '');
-  if (shared !== id || existsSync(nodeFiles(dir, id).certFile) || existsSync(caFiles(dir).keyFile)) return shared;
+  if (shared !== id || canProvideCertificate(dir, id)) return shared;
   for (let end = id.lastIndexOf('-'); end > 0; end = id.lastIndexOf('-', end - 1)) {
     const prefix = id.slice(0, end);
     const file = join(dir, `${prefix}.crt`);

@@ -19,6 +19,7 @@ import {
   size,
   wholeNumber,
 } from '../input/flags.js';
+import { lacksData, missingInputError } from '../input/missing-director-input.js';
 import {
   addServingNode,
   type DashboardFlags,
@@ -104,7 +105,13 @@ export function addDirector(program: Command, finish: Finish): void {
       'ids of the client certificates that administer the cluster, unless a `flotilla access` rule overrides this; give every director the same list (default: operator)',
       identifierList,
     );
-  addServingNode(addBackupFlags(addEtcdFlags(command))).action((flags: DirectorFlags) => finish(runDirector(flags)));
+  addServingNode(addBackupFlags(addEtcdFlags(command)))
+    .exitOverride((error) => {
+      // Commander names only the first missing flag.
+      if (error.code !== 'commander.missingMandatoryOptionValue') throw error;
+      throw missingInputError(command.opts<DirectorFlags>(), program.args);
+    })
+    .action((flags: DirectorFlags) => finish(runDirector(flags, program.args)));
 }
 
 function addEtcdFlags(command: Command): Command {
@@ -150,8 +157,8 @@ function metadataOptions(flags: DirectorFlags): Options {
 const ETCD =
   'serve the key-value store to etcd v3 clients at this address; a port alone means 127.0.0.1 (default: off)';
 
-async function runDirector(flags: DirectorFlags): Promise<number> {
-  checkMembership(flags);
+async function runDirector(flags: DirectorFlags, args: readonly string[]): Promise<number> {
+  checkMembership(flags, args);
   letHeapGrow();
   const { id, listen, certs, data: dataDir, bulkPort, peers, join, advertise, operators, etcd, etcdHttpWrites } = flags;
   const options = mergeOptions(undefined, servingOptionsOf(flags), {
@@ -200,7 +207,8 @@ async function runDirector(flags: DirectorFlags): Promise<number> {
 }
 
 /** @throws UsageError when the flags contradict each other */
-function checkMembership({ id, data, peers, join }: DirectorFlags): void {
+function checkMembership(flags: DirectorFlags, args: readonly string[]): void {
+  const { id, peers, join } = flags;
   if (peers !== undefined && join !== undefined) {
     throw new UsageError(
       "option '--peers' is for a new cluster, option '--join' for a running one: give only one of them",
@@ -209,12 +217,10 @@ function checkMembership({ id, data, peers, join }: DirectorFlags): void {
   if (peers !== undefined && peers[id] === undefined) {
     throw new UsageError(`option '--peers' does not include this director: add ${id}=HOST:PORT`);
   }
-  const isOneOfSeveral = join !== undefined || Object.keys(peers ?? {}).length > 1;
-  if (isOneOfSeveral && data === undefined) {
+  if (lacksData(flags)) {
     const option = join === undefined ? 'peers' : 'join';
-    throw new UsageError(
-      `option '--${option}' needs option '--data': a director that can lose its log and votes must not join others`,
-    );
+    const reason = `option '--${option}' needs option '--data': a director that can lose its log and votes must not join others`;
+    throw missingInputError(flags, args, reason);
   }
 }
 

@@ -25,7 +25,7 @@ import { serveNode } from '../serving/serve-node.js';
 import { parentRequest } from '../serving/stop-request.js';
 
 interface WorkerFlags extends NodeServingFlags, HttpFlags, ServiceFlags {
-  readonly listen: string;
+  readonly listen?: string;
   readonly join: readonly string[];
   readonly advertise?: string;
   readonly id?: string;
@@ -35,7 +35,11 @@ export function addWorker(program: Command, finish: Finish): void {
   const command = program
     .command('worker')
     .description('Run one worker. Workers serve methods and keep themselves registered with a director.')
-    .requiredOption('--listen <HOST:PORT>', 'UDP address to listen on; port 0 picks a free port', address)
+    .option(
+      '--listen <HOST:PORT>',
+      'UDP address to listen on; port 0 picks a free port (default: a free port on all interfaces)',
+      address,
+    )
     .requiredOption(
       '--join <HOST:PORT,...>',
       'directors or workers of the cluster to join; one reachable address is enough',
@@ -48,7 +52,7 @@ export function addWorker(program: Command, finish: Finish): void {
     )
     .option(
       '--id <ID>',
-      'node id; workers that share the certificate thumbs.crt have ids such as thumbs-1, or thumbs-* for a random suffix (default: derived from the address, or random with port 0)',
+      'node id; workers that share the certificate thumbs.crt have ids such as thumbs-1, or thumbs-* for a random suffix (default: derived from the address, or random on a free port)',
       workerIdentifier,
     )
     .option('--http <HOST:PORT>', HTTP_HELP, httpAddress)
@@ -97,7 +101,7 @@ async function runWorker(flags: WorkerFlags): Promise<number> {
 /**
  * The id of a worker without `--id`. At a fixed address it stays the same after a restart, and so does the certificate.
  */
-function idFor(listen: string): string {
+function idFor(listen = '0.0.0.0:0'): string {
   const { host, port } = parseAddress(listen);
   if (port === 0) return `w-${randomBytes(4).toString('hex')}`;
   return `w-${host.replaceAll(/[^A-Za-z0-9.]/g, '-').slice(0, 50)}-${port}`;

@@ -21,7 +21,7 @@ export interface Block {
   readonly text: string;
 }
 
-/** The reader's two terminals: `up` runs in the first, and everything else in the second. */
+/** The reader's terminals: `up`, a director and a worker each run in their own, and everything else in one more. */
 export class Reader {
   up: Started | undefined;
   private readonly started: Started[] = [];
@@ -32,7 +32,7 @@ export class Reader {
   async follow({ language, text }: Block): Promise<void> {
     const local = text.replaceAll(PAGE_ADDRESS, this.address);
     if (['js', 'ts'].includes(language)) writeFileSync(join(this.folder, /^\/\/ (\S+)\n/.exec(text)?.[1] ?? ''), local);
-    else if (language === 'sh') for (const command of local.split('\n')) await this.enter(command);
+    else if (language === 'sh') for (const line of text.split('\n')) await this.enter(line);
     else if (language === 'text') await this.expectOutput(local);
     else throw new Error(`the page has a block of ${language}, which this test cannot follow`);
   }
@@ -48,10 +48,13 @@ export class Reader {
     await Promise.allSettled(this.started.map((started) => this.signal(started, 'SIGKILL')));
   }
 
-  private async enter(command: string): Promise<void> {
+  private async enter(line: string): Promise<void> {
+    // An earlier line of the same block may have started the director.
+    const command = line.replaceAll(PAGE_ADDRESS, this.address);
     if (command.startsWith('npm install ')) this.linkPackages();
     else if (command.startsWith('# ')) await this.expectOutput(command.slice(2));
     else if (command.startsWith('npx flotilla up ')) await this.startCluster(command);
+    else if (/^npx flotilla (?:director|worker) /.test(command)) await this.startNode(command);
     else if (/\bcd /.test(command)) this.folder = (await this.run(`${command} && pwd`)).trim();
     else this.last = { command, output: await this.run(command) };
   }
@@ -70,7 +73,7 @@ export class Reader {
     const bin = join(this.folder, 'node_modules/.bin');
     mkdirSync(bin, { recursive: true });
     symlinkSync(UNDER_TEST.dir, join(this.folder, 'node_modules/flotilla-rpc'));
-    for (const path of ['node_modules/valibot', 'node_modules/tsx', 'node_modules/.bin/tsx']) {
+    for (const path of ['node_modules/valibot', 'node_modules/@types', 'node_modules/tsx', 'node_modules/.bin/tsx']) {
       symlinkSync(join(PROJECT_ROOT, path), join(this.folder, path));
     }
     const script = `#!/bin/sh\nexec "${process.execPath}" "${UNDER_TEST.main}" "$@"\n`;
@@ -84,13 +87,20 @@ export class Reader {
     this.last = { command, output: this.up.stdout };
   }
 
+  private async startNode(command: string): Promise<void> {
+    const node = this.start(command.replace(`--listen ${PAGE_ADDRESS}`, '--listen 127.0.0.1:0'));
+    const [, role, address = ''] = await node.sees(/ready role=(\w+) .*?address=(\S+).*\n/);
+    if (role === 'director') this.address = address;
+    this.last = { command, output: node.stdout };
+  }
+
   private async run(command: string): Promise<string> {
     const { code, stdout, stderr } = await this.start(command).ended;
     if (!REPEATABLE.test(command)) expect(code, `${command} printed:\n${stdout}${stderr}`).to.equal(0);
     return stdout;
   }
 
-  private start(command: string): Started {
+  start(command: string): Started {
     const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('npm_'));
     const npm = { npm_config_offline: 'true', npm_config_update_notifier: 'false' };
     const env = { ...Object.fromEntries(inherited), ...npm, FLOTILLA_CONNECT: this.address };

@@ -157,7 +157,6 @@ describe('the command line', () => {
       ['call', 'a.b', '--timeout', '-5'],
       ['call', 'a.b', '--filter', 'zone in ('],
       ['call', 'a.b', '--connect', 'nowhere'],
-      ['director', '--id', 'd1'],
       ['director', '--id', 'a/b', '--listen', '127.0.0.1:0'],
       ['worker', '--listen', '127.0.0.1:0'],
       ['worker', '--listen', 'x', '--join', '127.0.0.1:1'],
@@ -209,6 +208,36 @@ describe('the command line', () => {
       const error = await failure(...args);
       expect(error, args.join(' ')).to.be.instanceOf(UsageError);
       expect(error.message, args.join(' ')).to.include(text);
+    }
+  });
+
+  it('names everything that a director lacks, and completes the command', async () => {
+    const init = 'flotilla certs init --dir nowhere && ';
+    const peers = 'a=10.0.0.1:1,b=10.0.0.2:1';
+    const certificate = 'a certificate in the directory nowhere';
+    for (const [args, missing, before, added] of [
+      [[], `--id, --listen and ${certificate}`, init, '--id d1 --listen 127.0.0.1:7401'],
+      [['--id', 'x'], `--listen and ${certificate}`, init, '--listen 127.0.0.1:7401'],
+      [
+        ['--peers', peers, '--id', 'b'],
+        `--listen, --data and ${certificate}`,
+        init,
+        '--listen 10.0.0.2:1 --data data/b',
+      ],
+      [['--peers', peers, '--listen', '10.0.0.2:1'], `--id, --data and ${certificate}`, init, '--id b --data data/b'],
+      [
+        ['--join', '10.0.0.1:1', '--id', 'c', '--listen', '10.0.0.3:1'],
+        '--data and a certificate of the cluster in the directory nowhere',
+        '',
+        '--data data/c',
+      ],
+    ] as const) {
+      const given = ['director', '--certs', 'nowhere', ...args];
+      const error = await failure(...given);
+      expect(error, given.join(' ')).to.be.instanceOf(UsageError);
+      expect(error.message.replaceAll('npx ', '')).to.include(
+        `missing ${missing}; for example, run: ${before}flotilla ${given.join(' ')} ${added}`,
+      );
     }
   });
 
