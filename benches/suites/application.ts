@@ -62,6 +62,13 @@ const GOALS: readonly Goal[] = [
 /**
  * Measures Flotilla's package as an application uses it, alongside what a Node.js team would use instead. All systems
  * stay up for the whole run and alternate in short rounds, because the speed of a machine drifts within seconds.
+ *
+ * A round is a burst of `--seconds` at a fixed rate, a sustained load after a lead-in, or one stream. Fixed rates are open loops
+ * on a 1 ms timer with at most 256 calls in flight; if a call starts more than one tick late, the excess counts as latency. A
+ * system is overloaded if its median round ends with more than 5 % of the calls unanswered.
+ *
+ * A process tends to stay at a high or a low rate of full garbage collections, so repeat a run before relying on a result for
+ * large messages. To measure a small difference, select few systems and run a multiple of that many rounds.
  */
 export const applicationSuite: Suite = {
   cases: CASES.map((each) => each.case),

@@ -23,7 +23,18 @@ const LOADS = [BASELINE, ...OVERLOADS];
 const LIGHT_LOAD = '0.2';
 const STARVED_PERCENT = 80;
 
-/** Measures how many calls succeed when more are offered than a server can handle, and how soon it recovers afterwards. */
+/**
+ * Measures how many calls succeed when more are offered than a server can handle, and how soon it recovers afterwards.
+ *
+ * - All systems get the same rates, which are multiples of the highest capacity. Percentages refer to each system's own capacity.
+ * - A successful call meets its deadline and ends within a window of `--seconds`, which follows `--warmup` of the same overload.
+ * - Recovery is observed for 4 s after each overload, at 0.5 times the capacity, in intervals of at least 250 ms. It is the time
+ *   after which no call fails and each interval's median latency is at most 25 % plus 2 ms above the p90 before the overloads. A
+ *   system that needs more than 3 s counts as not recovered, and is restarted.
+ *
+ * At the highest load, grpc-js can lose its HTTP/2 session; the calls that fail with it count as `otherErrors`. The case `uploads`
+ * needs Go and Linux with user namespaces and `/dev/net/tun`, and is skipped without them.
+ */
 export const overloadSuite: Suite = {
   cases: CASES,
   systems: ['flotilla', 'grpc-js', 'grpc-go'],

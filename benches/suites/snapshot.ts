@@ -51,7 +51,14 @@ const PROBES = { intervalMs: 30, timeoutMs: 5_000 };
 const SAMPLE_MS = 5;
 const PLOTTED_IDLE_MS = 2_000;
 
-/** Measures heartbeats and writes while a member receives a snapshot over a slow link. */
+/**
+ * Measures heartbeats and writes while a member receives a snapshot over a slow link.
+ *
+ * Reads and writes are sequential, at most one in 30 ms, and percentiles are weighted by time. A transfer has about 170 reads,
+ * so its p99 is close to its maximum. A failed call counts as 5 s. The idle figure is that of the same reads in the 1 to 3 s
+ * before the receiver starts, and writes cover the first 2.5 s of a separate transfer. A transfer is abandoned after 10 s, and
+ * its time and share of the link are then estimated from the packets that arrived. Elections are summed over all rounds.
+ */
 export const snapshotSuite: Suite = {
   cases: CASES.map(({ name }) => name),
   systems: ['addon', 'matrixai', 'tcp', 'single-stream', 'etcd'],

@@ -23,7 +23,11 @@ export interface IdleSetup extends IdlePeriods {
   readonly addedWorkers: number;
 }
 
-/** Measures the nodes of a small idle cluster when they are new, when they are warm, and with more workers. */
+/**
+ * Measures the nodes of a small idle cluster when they are new, when they are warm, and with more workers. CPU time and wake-ups,
+ * which are voluntary context switches, include all threads of a process. `perAddedWorker` is the increase of a director's CPU
+ * time, divided by the number of added workers.
+ */
 export async function measureIdleCluster(setup: IdleSetup, show: (step: string) => void): Promise<Figure[]> {
   const cluster = await DefaultCluster.prepare(setup.entry);
   const requireHealth = async (): Promise<void> => {

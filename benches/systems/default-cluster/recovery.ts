@@ -18,7 +18,12 @@ export interface RecoverySetup {
 
 /**
  * Starts all processes of a cluster concurrently, leaves it idle, kills its leader and restarts all directors. The
- * scenario ends early if the cluster does not become healthy in a phase.
+ * scenario ends early, with `collapsed` as 1, if the cluster does not become healthy within 300 s in a phase.
+ *
+ * `healthyMs` is the time from a phase's trigger to the beginning of its period of uninterrupted health, with a resolution of
+ * 1 s. For the start, it includes `loadedMs`, the time until all workers have loaded the package. A phase's counts include its
+ * wait for extended leases to shrink, and a node only once its start has succeeded. A failed start is retried after 1 s. Failed
+ * handshakes are counted at both ends, and a lost lease when the worker registers again.
  */
 export async function measureRecovery(setup: RecoverySetup, show: (step: string) => void): Promise<Figure[]> {
   const cluster = await DefaultCluster.prepare(setup.entry);
