@@ -20,11 +20,6 @@ export function generatedFiles({ base, config, units, retryRules, read }) {
       closeCodesTable(base.CLOSE_CODES, read('src/base/errors/close-codes.ts')),
     ),
     'book/src/internals/layers.md': fillIn(read('book/src/internals/layers.md'), 'layers-graph', layersGraph(units)),
-    'README.md': fillIn(
-      read('README.md'),
-      'readme-example',
-      `\`\`\`ts\n${read('examples/typed-service/readme.ts').trimEnd()}\n\`\`\``,
-    ),
     'CONTRIBUTING.md': fillIn(read('CONTRIBUTING.md'), 'modules-table', modulesTable(units)),
   };
 }

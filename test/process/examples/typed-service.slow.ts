@@ -5,8 +5,8 @@ import { endPrograms, Program } from './program.js';
 describe('the typed-service example', () => {
   afterEach(endPrograms);
 
-  it('of the README prints what its comments say', async () => {
-    const program = new Program('examples/typed-service/readme', []);
+  it('in one process prints what its comments say', async () => {
+    const program = new Program('examples/typed-service/in-process', []);
     expect(await program.ended, program.output).to.deep.equal({ code: 0, signal: null });
     expect(program.output).to.equal('3\n4\n');
   });

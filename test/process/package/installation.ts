@@ -12,12 +12,11 @@ export const NODE: Command = [process.execPath];
 export const JEST = 'jest@30.5.2';
 export const NPX: Command = ['npx', '--no', '--', 'flotilla'];
 
-/** Runs the README's program, `flotilla up` and `flotilla call`. */
+/** Runs the example of Cluster.local, `flotilla up` and `flotilla call`. */
 export async function expectWorking(project: Project, node: Command, flotilla: Command): Promise<void> {
-  // A unit test compares this file with the README.
-  const { code } = await transform(read('examples/typed-service/readme.ts'), { loader: 'ts', target: 'node20' });
-  project.write('readme.mjs', code);
-  expect(await project.run(...node, 'readme.mjs')).to.equal('3\n4\n');
+  const { code } = await transform(read('examples/typed-service/in-process.ts'), { loader: 'ts', target: 'node20' });
+  project.write('in-process.mjs', code);
+  expect(await project.run(...node, 'in-process.mjs')).to.equal('3\n4\n');
   expect(await project.upAndCall(flotilla)).to.equal('{"counts":{"a":2,"b":1},"total":3}\n');
   if (process.platform !== 'linux') return;
   // Flotilla also runs without koffi's addon, only slower, so nothing above would notice its absence.

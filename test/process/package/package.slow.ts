@@ -483,7 +483,7 @@ describe('the npm package', () => {
     expect(await elsewhere.node('bundle.mjs').catch(String)).to.match(/keep @matrixai\/quic external/);
   });
 
-  it("runs the README's program, flotilla up and flotilla call when npm installs the tarball", async () => {
+  it('runs the example of Cluster.local, flotilla up and flotilla call when npm installs the tarball', async () => {
     await expectWorking(installed, NODE, NPX);
     await expectListed(installed);
   });

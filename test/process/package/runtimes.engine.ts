@@ -25,20 +25,20 @@ describe('the package with the addon', () => {
     ['the addon', ADDON_ONLY],
     ['TCP, where the addon is not built', { FLOTILLA_ENGINE: 'auto' }],
   ] as const) {
-    it(`runs the README's program in a worker thread, on ${transport}`, async () => {
+    it(`runs the example of Cluster.local in a worker thread, on ${transport}`, async () => {
       const project = await projectWith(env);
       if (env !== ADDON_ONLY) rmSync(join(project.folder, 'node_modules/flotilla-rpc/lib/engine'), { recursive: true });
-      project.write('main.mjs', "import { Worker } from 'node:worker_threads';new Worker('./readme.mjs');");
+      project.write('main.mjs', "import { Worker } from 'node:worker_threads';new Worker('./in-process.mjs');");
       expect(await project.node('main.mjs')).to.equal(PRINTED);
     });
   }
 
-  it("runs the README's program in the thread pool of vitest, in several threads concurrently", async () => {
+  it('runs the example of Cluster.local in the thread pool of vitest, in several threads concurrently', async () => {
     const project = await projectWith(ADDON_ONLY);
     const test = `import { isMainThread } from 'node:worker_threads';
       test('counts', async () => {
         const log = vi.spyOn(console, 'log').mockImplementation(() => {});
-        await import('./readme.mjs');
+        await import('./in-process.mjs');
         expect([isMainThread, ...log.mock.calls.flat()]).toEqual([false, 3, 4]);
       }, 120000);`;
     for (const name of ['first', 'second', 'third']) project.write(`${name}.test.mjs`, test);
@@ -55,9 +55,9 @@ async function projectWith(env: NodeJS.ProcessEnv): Promise<Project> {
   mkdirSync(installed, { recursive: true });
   for (const path of ['package.json', 'lib']) cpSync(join(ROOT, path), join(installed, path), { recursive: true });
   symlinkSync(join(ROOT, 'node_modules'), join(installed, 'node_modules'), 'junction');
-  const source = readFileSync(join(ROOT, 'examples/typed-service/readme.ts'), 'utf8');
+  const source = readFileSync(join(ROOT, 'examples/typed-service/in-process.ts'), 'utf8');
   // The program's deadline is for idle machines.
   const patient = source.replace(/timeoutMs: [\d_]+/, 'timeoutMs: 60_000');
-  project.write('readme.mjs', (await transform(patient, { loader: 'ts', target: 'node20' })).code);
+  project.write('in-process.mjs', (await transform(patient, { loader: 'ts', target: 'node20' })).code);
   return project;
 }

@@ -81,9 +81,4 @@ describe('the README', () => {
     expect(readme).to.include('\n```sh\nnpm ci && npm run demo\n```\n');
     expect(readme).to.include('\n```sh\nnpm ci && npm test\n```\n');
   });
-
-  it('shows the example that is compiled and run', () => {
-    const example = readProjectFile('examples/typed-service/readme.ts').trimEnd();
-    expect(readme).to.include(`\n\`\`\`ts\n${example}\n\`\`\`\n`);
-  });
 });
