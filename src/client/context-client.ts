@@ -26,7 +26,8 @@ declare module '../rpc/service.js' {
     /**
      * Calls other services and uses the cluster's metadata with this node's certificate. Its operations end with the
      * handler's own call, at the deadline or on cancellation, except those that cancel or remove a job. Workers need
-     * permissions for them (`flotilla access set`).
+     * permissions for them (`flotilla access set`). A worker's first nested call needs a director, unless the worker
+     * has opened `worker.client()` before.
      */
     readonly client: ContextClient;
   }

@@ -281,6 +281,8 @@ export class Worker implements AsyncDisposable {
    * use `context.client` instead, whose calls end with the handler's call. Workers need permissions to call other
    * services and to use the metadata (`flotilla access set`).
    *
+   * It shares its list of workers with `context.client`. Call it at startup, or the first nested call needs a director.
+   *
    * @throws RpcError `CONNECT_FAILED` when no director answers within 10 s
    */
   async client(): Promise<ClusterClient> {
