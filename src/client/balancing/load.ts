@@ -59,6 +59,9 @@ interface Failures {
  * A worker that fails calls immediately has none in flight, and would attract all of them ("Site Reliability Engineering",
  * chapter 20). So its load is divided by its health, which falls when it fails this method more often than the others do.
  * Failures fade with the calls that are placed, and expire when there are none.
+ *
+ * Health is a factor, because a fixed penalty per failure would be too small when many clients share the workers: each sees
+ * only its own failures, but the load of all.
  */
 export class MethodLoad {
   /** Whether the method has a stream of replies. */

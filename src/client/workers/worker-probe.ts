@@ -148,6 +148,7 @@ export function isAnswer({ reason }: RpcError): boolean {
   return arrived === 'atNode' || arrived === 'atHandler';
 }
 
+/** How long a ping may take before it counts as missed. */
 export function probeTimeoutMs(channel: NodeChannel): number {
   return Math.max(500, 3 * channel.rttMs());
 }
