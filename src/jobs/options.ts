@@ -59,6 +59,7 @@ export interface SubmitOptions extends JobOptions {
   /**
    * The context of the handler that submits the jobs and waits for them. They inherit its fairness key and its propagated
    * headers. If the handler runs a job, they can also use its slot, and are kept, protected and cancelled with that job.
+   * Parents share a child with the same id and input, whatever its headers are, so put a tenant into the id or the input.
    */
   readonly parent?: JobParent | undefined;
   /**
