@@ -119,5 +119,7 @@ class RecoveryRecord {
 
 const INTERVAL_MS_MIN = 250;
 const INTERVAL_CALLS_MIN = 4;
+/** A call is as fast as before if it takes at most this multiple of the baseline's p90. */
 const SLOWDOWN_MAX = 1.25;
+/** The service has recovered only if at least this last part of the observation is healthy. */
 const HEALTHY_SHARE_MIN = 0.25;
