@@ -93,7 +93,7 @@ export function clientMetrics(env: CallEnvironment, stats: ClientStats): Metric[
     {
       name: 'client_workers',
       type: 'gauge',
-      help: 'Known workers by state.',
+      help: 'Workers that this client can use, has ejected, or suspects of having failed.',
       samples: [
         { labels: { state: 'usable' }, value: workers(({ ejected, suspected }) => !ejected && !suspected) },
         { labels: { state: 'ejected' }, value: workers(({ ejected }) => ejected) },

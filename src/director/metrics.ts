@@ -22,7 +22,7 @@ export function directorMetrics(status: ClusterStatus): Metric[] {
     {
       name: 'workers',
       type: 'gauge',
-      help: 'Registered workers by state.',
+      help: 'Workers in the registry that are active or draining.',
       samples: [
         { labels: { state: 'active' }, value: active },
         { labels: { state: 'draining' }, value: draining },
@@ -71,7 +71,7 @@ function groupMetrics(groups: readonly GroupStatus[], waiting: readonly WaitingG
       Number(leader !== undefined),
     ),
     rolesOf(groups),
-    gauge(groups, 'raft_term', 'Term of the group.', ({ term }) => term),
+    gauge(groups, 'raft_term', 'Latest Raft term that this director knows; elections raise it.', ({ term }) => term),
     gauge(groups, 'raft_commit_index', 'Index of the last entry known to be committed.', (group) => group.commitIndex),
     gauge(groups, 'raft_applied_index', 'Index of the last entry applied to the state.', (group) => group.appliedIndex),
     gauge(groups, 'raft_last_index', 'Index of the last entry in the log.', ({ lastIndex }) => lastIndex),
@@ -114,7 +114,7 @@ function membersOf(groups: readonly GroupStatus[]): Metric {
       value: members.filter((member) => member.role === role).length,
     })),
   );
-  return { name: 'raft_members', type: 'gauge', help: 'Members of the group by role.', samples };
+  return { name: 'raft_members', type: 'gauge', help: 'Directors in the group, by their voting role.', samples };
 }
 
 /** Only the leader knows how much of the log the members have. */
@@ -184,7 +184,12 @@ function sumOfCounters(groups: readonly GroupStatus[]): Record<string, number> {
 
 function livenessOf({ liveness }: ClusterRuntime): Metric {
   const samples = Object.entries(liveness.counts()).map(([state, value]) => ({ labels: { state }, value }));
-  return { name: 'workers_liveness', type: 'gauge', help: 'Registered workers by liveness.', samples };
+  return {
+    name: 'workers_liveness',
+    type: 'gauge',
+    help: 'Workers that are alive, busy, suspected or failed.',
+    samples,
+  };
 }
 
 function metadataMetrics(metadata: MetadataStatus | undefined): Metric[] {

@@ -9,8 +9,12 @@ export function serverMetrics(server: RpcServer): Metric[] {
   return [
     { name: 'calls_in_flight', type: 'gauge', help: 'Calls whose handler has not finished.', samples: inFlight },
     single('gauge', 'backlog_calls', 'Calls waiting for the event loop.', server.backlog.size),
-    single('gauge', 'connections', 'Open client connections.', server.connectionCount),
-    callDurations('server_call_duration_seconds', 'Duration of served calls.', server.methods.latencies()),
+    single('gauge', 'connections', 'Open connections from the callers of this node.', server.connectionCount),
+    callDurations(
+      'server_call_duration_seconds',
+      'Time from start to end of served calls.',
+      server.methods.latencies(),
+    ),
     methodInfo(server),
     ...(batches.length === 0 ? [] : [sizes('server_batch_calls', 'Calls per batch of a batched method.', batches)]),
     ...countersOf(server.counters),

@@ -1,4 +1,5 @@
 import type { LatencyHistogram } from '../base/index.js';
+import { COUNTER_HELP } from './counter-help.js';
 
 /** A metric in the Prometheus data model. */
 export interface Metric {
@@ -21,14 +22,16 @@ export function single(type: 'counter' | 'gauge', name: string, help: string, va
   return { name, type, help, samples: [{ value }] };
 }
 
-/** Converts counters to metrics: `datagramsSent` becomes `flotilla_datagrams_sent_total`. */
+/**
+ * Converts counters to metrics: `datagramsSent` becomes `flotilla_datagrams_sent_total`. Each counter needs a row in
+ * {@link COUNTER_HELP}.
+ */
 export function countersOf(counters: object, prefix = '', labels?: Readonly<Record<string, string>>): Metric[] {
   return Object.entries(counters)
     .filter((entry): entry is [string, number] => typeof entry[1] === 'number')
     .map(([name, value]) => {
-      const words = name.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
-      const full = `${prefix}${words.replaceAll(' ', '_')}_total`;
-      return { name: full, type: 'counter', help: `Count of ${words}.`, samples: [{ labels, value }] };
+      const stem = prefix + name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+      return { name: `${stem}_total`, type: 'counter', help: COUNTER_HELP[stem] ?? stem, samples: [{ labels, value }] };
     });
 }
 

@@ -143,12 +143,12 @@ export class JobBroker {
       {
         name: 'jobs',
         type: 'gauge',
-        help: 'Stored jobs.',
+        help: 'Jobs that the directors store, including ended ones until they expire. Only the leader reports them.',
         samples: by(JOB_STATES, ({ counts }, state) => counts[state]),
       },
       { name: 'jobs_ended_total', type: 'counter', help: 'Jobs that have ended under this leader.', samples: outcomes },
       single('gauge', 'jobs_bytes', 'What the stored jobs use of their quota.', this.table.bytes),
-      single('gauge', 'jobs_quota_bytes', 'The option metadata.jobBytesMax.', this.deps.bytesMax),
+      single('gauge', 'jobs_quota_bytes', 'Maximum size of all stored jobs: metadata.jobBytesMax.', this.deps.bytesMax),
     ];
   }
 

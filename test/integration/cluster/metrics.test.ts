@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { Cluster, clientStream, defineService, formatMetrics, implement, RpcError, unary } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
+import { COUNTER_HELP } from '../../../src/observability/counter-help.js';
 import { schedule } from '../../../src/schedule/index.js';
 import { temporaryDirectory } from '../../support/certs.js';
 import { promtool } from '../../support/promtool.js';
@@ -89,4 +90,27 @@ describe('the metrics of a cluster', () => {
     // Last, because it skips the rest of the test where promtool is missing.
     expect(promtool(this, ['check', 'metrics'], all)).to.equal('0 ');
   });
+
+  it('have help texts that say more than their names', async () => {
+    const services = [
+      implement(Text, { count: (text) => text.length, discard: () => undefined }),
+      schedule('report', { cron: '0 0 1 1 *', timeZone: 'UTC' }, () => undefined),
+    ];
+    await using cluster = await Cluster.local({ directors: 1, workers: 1, services });
+    const client = await cluster.client();
+    await (await jobs(client).service(Text).count('abc')).result();
+    const metrics = [...cluster.directors, ...cluster.workers, client].flatMap((node) => node.metrics());
+
+    const unexplained = metrics.filter(({ name, help }) => wordsBeyond(name, help).length < 2);
+    expect(unexplained.map(({ name, help }) => `${name}: ${help}`)).to.deep.equal([]);
+    const names = new Set(metrics.map(({ name }) => name));
+    const unused = Object.keys(COUNTER_HELP).filter((stem) => !names.has(`${stem}_total`));
+    expect(unused, 'help texts without a metric').to.deep.equal([]);
+  });
 });
+
+/** The words of a help text that are neither in the metric's name nor fillers. */
+function wordsBeyond(name: string, help: string): string[] {
+  const known = new Set([...name.split('_'), 'count', 'number', 'of', 'by', 'the']);
+  return (help.toLowerCase().match(/[a-z]+/g) ?? []).filter((word) => !known.has(word));
+}

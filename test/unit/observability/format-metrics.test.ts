@@ -20,8 +20,9 @@ describe('metrics', () => {
 
   it('name counters in snake case with _total, and skip non-numeric values', () => {
     const labels = undefined;
-    expect(countersOf({ callsStarted: 3, name: 'x' })).to.deep.equal([
-      { ...single('counter', 'calls_started_total', 'Count of calls started.', 3), samples: [{ labels, value: 3 }] },
+    const help = 'Attempts of a call that followed a failed one.';
+    expect(countersOf({ clientRetries: 3, name: 'x' })).to.deep.equal([
+      { ...single('counter', 'client_retries_total', help, 3), samples: [{ labels, value: 3 }] },
     ]);
   });
 
