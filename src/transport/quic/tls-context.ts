@@ -67,11 +67,23 @@ export class TlsContext extends EndpointCredentials {
   protected async adopt(material: TlsMaterial): Promise<void> {
     const packetBytes = datagramBytesFor('127.0.0.1', this.options.datagramBytesMax);
     const config = this.build(material, packetBytes, 'cubic');
+    this.warnIfLarge(material);
     await this.selfTest(material, config, packetBytes);
     // The ticket key may have changed in the meantime.
     config.setTicketKey(this.effectiveTicketKey(material));
     this.configs = new Map([[configKey(packetBytes, 'cubic'), config]]);
     this.use(material);
+  }
+
+  /** A handshake that fails for this reason only times out, or reports a protocol violation. */
+  private warnIfLarge({ cert, names }: TlsMaterial): void {
+    const sizeBytes = Buffer.byteLength(cert.replaceAll(/-----.*?-----|\s/g, ''), 'base64');
+    if (this.engine.name !== 'matrixai' || sizeBytes <= RELIABLE_CHAIN_BYTES_MAX) return;
+    const remedy = `use one below ${RELIABLE_CHAIN_BYTES_MAX} bytes, or set transport.protocol to 'tcp' on all nodes`;
+    this.logger.warn(
+      { certificate: names.cert, sizeBytes, remedy },
+      'QUIC handshakes can fail with so large a certificate',
+    );
   }
 
   /** Warns if the certificate works only with some peers or in one direction. @throws FlotillaError `CERT_INVALID` */
@@ -151,6 +163,8 @@ const SIGNATURE_ALGORITHMS = [
   'rsa_pss_rsae_sha384',
   'rsa_pss_rsae_sha512',
 ].join(':');
+/** In DER form. With `@matrixai/quic`, handshakes succeed with a chain of 6.3 KB, and can time out with 7.5 KB. */
+const RELIABLE_CHAIN_BYTES_MAX = 6_000;
 const DATAGRAM_QUEUE_LENGTH = 64;
 /** The MTU of 65,536 minus the IPv6 (40) and UDP (8) headers. */
 const IPV6_LOOPBACK_BYTES = 65_488;
