@@ -12,7 +12,7 @@ const site = join(root, 'book/book');
 const documents = new Map();
 
 const { error, status } = spawnSync(process.env.MDBOOK ?? 'mdbook', ['build', 'book'], { cwd: root, stdio: 'inherit' });
-if (error !== undefined) console.error('book: mdbook is not on PATH; install it, or run: export $(.ci/tool mdbook)');
+if (error !== undefined) console.error(`book: cannot run mdBook (${error.message}).\n${installationAdvice()}`);
 if (status !== 0) process.exit(1);
 copyFileSync(join(root, 'node_modules/@mermaid-js/tiny/dist/mermaid.tiny.js'), join(site, 'mermaid.js'));
 await writeApiReference();
@@ -23,6 +23,23 @@ const broken = pages.flatMap((page) => brokenLinks(join(site, page)).map((link) 
 for (const line of broken) console.error(`book: broken link in ${line}`);
 console.log(`book: ${pages.length} pages, ${broken.length} broken links; open book/book/index.html`);
 process.exitCode = broken.length === 0 ? 0 : 1;
+
+/** The download is mdBook's own build, in the version of `.ci/tool`. `npm run` has its destination on PATH. */
+function installationAdvice() {
+  const releases = 'https://github.com/rust-lang/mdBook/releases';
+  const cpu = { x64: 'x86_64', arm64: 'aarch64' }[process.arch];
+  const system = { linux: 'unknown-linux-musl', darwin: 'apple-darwin' }[process.platform];
+  const download =
+    cpu === undefined || system === undefined
+      ? `download it from ${releases} into node_modules/.bin`
+      : `curl -fL ${releases}/download/v0.5.2/mdbook-v0.5.2-${cpu}-${system}.tar.gz | tar -xz -C node_modules/.bin`;
+  return [
+    'Install it in one of these ways, and then repeat `npm run book`:',
+    download,
+    'conda install -c conda-forge mdbook',
+    'cargo install --locked mdbook',
+  ].join('\n  ');
+}
 
 async function writeApiReference() {
   const application = await Application.bootstrap(
@@ -51,9 +68,12 @@ async function writeApiReference() {
   await application.generateDocs(project, join(site, 'api'));
 }
 
-/** Links to other sites are not followed. A file outside the site counts as missing, because a web server would not have it. */
+/**
+ * Links to other sites are not followed. A file outside the site counts as missing, because a web server would not have it. The
+ * canonical link is the target of a redirect page.
+ */
 function brokenLinks(page) {
-  const links = [...documentAt(page).querySelectorAll('main a[href], main img[src]')];
+  const links = [...documentAt(page).querySelectorAll('main a[href], main img[src], link[rel=canonical]')];
   return links
     .map((element) => element.getAttribute('href') ?? element.getAttribute('src'))
     .filter((link) => {
