@@ -66,6 +66,13 @@ export function publicError(thrown: unknown, method: string | undefined, input?:
 const EXCEEDED_LIMIT =
   /^the \w+ has [\w ,]+, but the limit [\w .,]+\d|^a message (of \d+ bytes )?is larger than (the )?\d+ bytes( allowed)?/;
 
+export type Limited = 'message' | 'upload';
+
+/** The error for a request above one of the gateway's limits, which names the option. */
+export function tooLarge(bytesMax: number, what: Limited, subject = `the ${what}`): Rejection {
+  return new Rejection('MESSAGE_TOO_LARGE', `${subject} exceeds the gateway's ${what}BytesMax of ${bytesMax}`, 413);
+}
+
 /** Gives an upload that is too large to buffer the status 413, and rethrows any other error. */
 export function rejectLargeUpload(error: unknown): never {
   // If a handler has run, the limit is that of a nested call.

@@ -4,6 +4,7 @@ import type { ClusterClient } from '../client/index.js';
 import { type CallContext, type Messages, type MethodRef, RESUME_HEADER, USER_HEADER } from '../rpc/index.js';
 import { ENVELOPES_TYPE } from './browser/envelope.js';
 import { stringifyMessage } from './browser/json-form.js';
+import { byteStreamSize } from './byte-stream.js';
 import { errorResponse, Rejection, rejectLargeUpload, statusOf } from './errors.js';
 import { END_ID, EventIds, lastEventId } from './event-id.js';
 import { HttpExchange } from './exchange.js';
@@ -157,7 +158,9 @@ function failedResponse(exchange: HttpExchange, error: RpcError): Response {
   // The headers of a handler that has crashed were meant for its reply.
   if (error.reason !== 'APPLICATION') exchange.received = {};
   // Connect's streaming clients read an error only from the end of a stream, unless the request is not a stream at all.
-  if (mediaTypeOf(request) === ENVELOPES_TYPE && status !== 405 && status !== 415) {
+  const isStream = mediaTypeOf(request) === ENVELOPES_TYPE && status !== 405 && status !== 415;
+  // If the connection closes while Chromium is still sending a file, it drops a response with the status 200.
+  if (isStream && byteStreamSize(request) === undefined) {
     const isRetried = mayRecover && new Envelopes(exchange).reconnects;
     return endedResponse(exchange, [], isRetried ? error.copy({ retryable: true }) : error);
   }

@@ -39,7 +39,7 @@ export interface GatewayOptions {
   readonly responseHeaders?: readonly string[] | undefined;
   /** Maximum size of one JSON message of a request. Parsing it blocks the event loop. Default 1 MiB. */
   readonly messageBytesMax?: Size | undefined;
-  /** Maximum size of the body that feeds a client stream. Default 64 MiB. */
+  /** Maximum size of the body that feeds a client stream, or of a file that the browser client sends. Default 64 MiB. */
   readonly uploadBytesMax?: Size | undefined;
   /**
    * Rejects requests with an integer that would be rounded, an impossible date, or a key with two different values. With `false`,

@@ -1,7 +1,8 @@
 import { messageOf, RpcError } from '../base/index.js';
 import type { MethodDefinition } from '../rpc/index.js';
-import { ENVELOPES_TYPE, readEnvelopes } from './browser/envelope.js';
-import { Rejection } from './errors.js';
+import { type ConnectEnvelope, ENVELOPES_TYPE, readEnvelopes } from './browser/envelope.js';
+import { byteStreamEnvelopes, byteStreamSize } from './byte-stream.js';
+import { type Limited, Rejection, tooLarge } from './errors.js';
 import type { HttpExchange } from './exchange.js';
 import type { GatewaySettings } from './options.js';
 import { decodeText, parseRequestJson } from './request-json.js';
@@ -86,7 +87,7 @@ export async function readInput(exchange: HttpExchange, format: Format): Promise
       return parseRequestJson(decodeText(Buffer.concat(chunks)) || '{}', settings.strictJson);
     }
     const messages: unknown[] = [];
-    for await (const message of decodeEnvelopes(exchange.body(), settings)) {
+    for await (const message of decodeEnvelopes(wholeEnvelopes(exchange.body(), settings), settings)) {
       if (messages.push(message) > 1) break;
     }
     // Connect and gRPC report a wrong number of messages as unimplemented.
@@ -102,7 +103,7 @@ export async function* readInputs(exchange: HttpExchange, format: Format): Async
   const { settings } = exchange;
   const chunks = readUpToLimit(exchange, settings.uploadBytesMax, 'upload');
   try {
-    if (format === 'connect') yield* decodeEnvelopes(chunks, settings);
+    if (format === 'connect') yield* decodeEnvelopes(uploadEnvelopes(exchange, chunks), settings);
     else if (format === 'lines') yield* lines(chunks, settings);
     else yield* splitChunks(chunks);
   } catch (error) {
@@ -134,12 +135,26 @@ async function* readUpToLimit(exchange: HttpExchange, bytesMax: number, what: Li
   }
 }
 
-async function* decodeEnvelopes(chunks: AsyncIterable<Uint8Array>, settings: GatewaySettings): AsyncGenerator<unknown> {
+/** @param limited the body up to `uploadBytesMax`, which a byte stream may exceed by its encoding */
+function uploadEnvelopes(exchange: HttpExchange, limited: AsyncIterable<Uint8Array>): AsyncIterable<ConnectEnvelope> {
+  const { request, settings } = exchange;
+  const sizeBytes = byteStreamSize(request);
+  if (sizeBytes === undefined) return wholeEnvelopes(limited, settings);
+  checkSize(sizeBytes, settings.uploadBytesMax, 'upload');
+  return byteStreamEnvelopes(splitChunks(exchange.body()), settings);
+}
+
+function wholeEnvelopes(chunks: AsyncIterable<Uint8Array>, settings: GatewaySettings): AsyncIterable<ConnectEnvelope> {
+  return readEnvelopes(chunks, (bytes) => checkSize(bytes, settings.messageBytesMax, 'message'));
+}
+
+async function* decodeEnvelopes(
+  envelopes: AsyncIterable<ConnectEnvelope>,
+  settings: GatewaySettings,
+): AsyncGenerator<unknown> {
   let number = 1;
   try {
-    for await (const { flags, text } of readEnvelopes(chunks, (bytes) =>
-      checkSize(bytes, settings.messageBytesMax, 'message'),
-    )) {
+    for await (const { flags, text } of envelopes) {
       if (flags !== 0) throw new TypeError(`its envelope has the flags ${flags} instead of 0`);
       yield parseRequestJson(text, settings.strictJson);
       number += 1;
@@ -188,12 +203,8 @@ async function* splitChunks(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<U
   }
 }
 
-type Limited = 'message' | 'upload';
-
-function checkSize(bytes: number, bytesMax: number, what: Limited, subject = `the ${what}`): void {
-  if (bytes > bytesMax) {
-    throw new Rejection('MESSAGE_TOO_LARGE', `${subject} exceeds the gateway's ${what}BytesMax of ${bytesMax}`, 413);
-  }
+function checkSize(bytes: number, bytesMax: number, what: Limited, subject?: string): void {
+  if (bytes > bytesMax) throw tooLarge(bytesMax, what, subject);
 }
 
 function undecodable(error: unknown, subject: string): RpcError {

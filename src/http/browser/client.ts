@@ -136,7 +136,7 @@ async function* call(
     signal?.throwIfAborted();
     const all = headersOf(method, headers, hasTimeout ? timeoutMs : undefined);
     const prefix = method.streamRequest ? [(input as RequestAndMessages).request] : [];
-    const body = inputs === undefined ? stringifyMessage(input) : await bodyOf(prefix, inputs, controller.signal);
+    const body = inputs === undefined ? stringifyMessage(input) : await bodyOf(prefix, inputs, all, controller.signal);
     signal?.throwIfAborted();
     isSent = true;
     const init = { method: 'POST', headers: all, body, signal: controller.signal };
@@ -181,12 +181,19 @@ function inputsOf({ kind, streamRequest }: AnyMethod, input: unknown): Inputs | 
   return openInputs(kind === 'serverStream' ? [input] : input);
 }
 
-async function bodyOf(prefix: unknown[], inputs: Inputs, signal: AbortSignal): Promise<Blob> {
+/** Adds the size of a byte stream to the content type in `headers`, which allows the gateway to split its large chunks. */
+async function bodyOf(prefix: unknown[], inputs: Inputs, headers: Headers, signal: AbortSignal): Promise<Blob> {
   const parts = prefix.map((message) => encodeEnvelope(0, stringifyMessage(message)));
+  // The gateway would take a binary request for a chunk.
+  let isBytes = inputs.isByteStream && !ArrayBuffer.isView(prefix[0]);
+  let sizeBytes = 0;
   const collect = async (): Promise<void> => {
     for (let next = await inputs.next(); !next.done; next = await inputs.next()) {
       signal.throwIfAborted();
       parts.push(encodeEnvelope(0, stringifyMessage(next.value)));
+      // A Node.js stream with an encoding yields strings.
+      if (ArrayBuffer.isView(next.value) && next.value.byteLength > 0) sizeBytes += next.value.byteLength;
+      else isBytes = false;
     }
   };
   // The call ends at its deadline even if the source of its messages stalls.
@@ -194,6 +201,7 @@ async function bodyOf(prefix: unknown[], inputs: Inputs, signal: AbortSignal): P
     signal.addEventListener('abort', () => reject(signal.reason));
     collect().then(resolve, reject);
   });
+  if (isBytes) headers.set('content-type', `${ENVELOPES_TYPE}; bytes=${sizeBytes}`);
   return new Blob(parts);
 }
 

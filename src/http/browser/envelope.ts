@@ -3,6 +3,8 @@
 export interface ConnectEnvelope {
   readonly flags: number;
   readonly text: string;
+  /** Set on the parts of a large payload: the number of bytes that follow this one. */
+  readonly missingBytes?: number;
 }
 
 /** The flag of the last envelope of a response, which has the error and the trailers. */
@@ -22,11 +24,13 @@ export function encodeEnvelope(flags: number, text: string): Uint8Array<ArrayBuf
 
 /**
  * @param checkLength receives the length of each payload before it is buffered, and throws to reject it
+ * @param wholeBytesMax a larger payload is not buffered, but yielded in parts
  * @throws TypeError when the bytes end within an envelope, or are not UTF-8
  */
 export async function* readEnvelopes(
   chunks: AsyncIterable<Uint8Array>,
   checkLength?: (bytes: number) => void,
+  wholeBytesMax = Number.POSITIVE_INFINITY,
 ): AsyncGenerator<ConnectEnvelope, void, undefined> {
   const decoder = new TextDecoder('utf-8', { fatal: true });
   const head = new DataView(new ArrayBuffer(HEAD_BYTES));
@@ -45,9 +49,11 @@ export async function* readEnvelopes(
       at += part.length;
       missingBytes -= part.length;
       text += decoder.decode(part, { stream: missingBytes > 0 });
-      if (missingBytes > 0) break;
-      yield { flags: head.getUint8(0), text };
-      headBytes = 0;
+      const flags = head.getUint8(0);
+      if (head.getUint32(1) > wholeBytesMax) yield { flags, text, missingBytes };
+      else if (missingBytes > 0) break;
+      else yield { flags, text };
+      if (missingBytes === 0) headBytes = 0;
       text = '';
     }
   }

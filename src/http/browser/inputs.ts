@@ -1,5 +1,7 @@
 /** The messages of a client stream, which its call owns. */
 export interface Inputs {
+  /** Whether the source is a stream of bytes, such as a file, which chooses the sizes of its chunks itself. */
+  readonly isByteStream: boolean;
   next(): Promise<Step>;
   /** Releases the source, also during a pending `next()`. */
   close(): Promise<void>;
@@ -14,7 +16,8 @@ interface Step {
 
 /** A web stream, a Node.js stream or any iterable. */
 interface Source extends Iterable<unknown>, Partial<AsyncIterable<unknown>> {
-  getReader?(): ReadableStreamDefaultReader<unknown>;
+  getReader?(options?: { mode: 'byob' }): ReadableStreamDefaultReader<unknown>;
+  readableObjectMode?: boolean;
   on?(event: 'error', listener: () => void): void;
   pipe?: unknown;
   method?: string;
@@ -27,9 +30,11 @@ interface Source extends Iterable<unknown>, Partial<AsyncIterable<unknown>> {
 export function openInputs(input: unknown): Inputs {
   const source = Object(input) as Source;
   if (spent.has(source)) throw new TypeError('an earlier call has read this input: create a new one for each call');
+  const isByteStream = hasByteReader(source) || source.readableObjectMode === false;
   const { next, close } = openSource(source);
   let isEmpty: boolean | undefined;
   return {
+    isByteStream,
     async next() {
       const step = await next();
       isEmpty ??= step.done === true;
@@ -43,6 +48,18 @@ export function openInputs(input: unknown): Inputs {
   };
 }
 
+/** No property tells a web stream of bytes from one of messages, but only the former has this kind of reader. */
+function hasByteReader(source: Source): boolean {
+  // A wrapper of a stream may ignore the mode.
+  if (Object.prototype.toString.call(source) !== '[object ReadableStream]') return false;
+  try {
+    source.getReader?.({ mode: 'byob' }).releaseLock();
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 /** Any other source may start again. */
 function isOneShot(source: Source): boolean {
   const isStream = ('pipe' in source && 'destroy' in source) || 'getReader' in source;
@@ -52,7 +69,7 @@ function isOneShot(source: Source): boolean {
 const spent = new WeakSet<object>();
 
 /** Streams are closed directly, because `return()` on their iterators waits for a pending `next()`. */
-function openSource(source: Source): Omit<Inputs, 'onFailure'> {
+function openSource(source: Source): Pick<Inputs, 'next' | 'close'> {
   const reader = source.getReader?.();
   if (reader !== undefined) {
     return {

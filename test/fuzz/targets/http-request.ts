@@ -16,11 +16,20 @@ const MESSAGES = [
 ].map(stringifyMessage);
 
 export function seeds(): Uint8Array[] {
-  return [Buffer.concat(MESSAGES.map((json) => encodeEnvelope(0, json))), Buffer.from(MESSAGES.join('\n'))];
+  return [
+    Buffer.concat(MESSAGES.map((json) => encodeEnvelope(0, json))),
+    Buffer.from(MESSAGES.join('\n')),
+    Buffer.concat([3, 1_000, 2].map((size) => encodeEnvelope(0, stringifyMessage(new Uint8Array(size))))),
+  ];
 }
 
 export async function fuzz(data: Buffer): Promise<void> {
-  const request = new Request('http://localhost', { method: 'POST', body: new Uint8Array(data) });
+  await read(data, {});
+  if (data[0] === 0) await read(data, { 'content-type': 'application/connect+json; bytes=0' });
+}
+
+async function read(data: Buffer, headers: Record<string, string>): Promise<void> {
+  const request = new Request('http://localhost', { method: 'POST', headers, body: new Uint8Array(data) });
   const exchange = new HttpExchange(request, settings);
   await decodedLater(['MESSAGE_UNDECODABLE', 'MESSAGE_TOO_LARGE'], async () => {
     for await (const message of readInputs(exchange, data[0] === 0 ? 'connect' : 'lines')) {
