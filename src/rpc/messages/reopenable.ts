@@ -18,7 +18,11 @@ import { isNodeStream } from './source-kinds.js';
  * @throws RpcError `INPUT_INVALID` if `open` is not a function
  */
 export function reopenable<Message>(
-  open: () => AsyncIterable<Message> | Iterable<Message> | PromiseLike<AsyncIterable<Message> | Iterable<Message>>,
+  open: () =>
+    | AsyncIterable<Message>
+    | Iterable<Message>
+    | ReadableStream<Message>
+    | PromiseLike<AsyncIterable<Message> | Iterable<Message> | ReadableStream<Message>>,
 ): AsyncIterable<Message> {
   if (typeof open !== 'function') {
     throw operationError('INPUT_INVALID', 'reopenable needs a function that opens the messages');
