@@ -237,8 +237,7 @@ type SentStream<D, Message> = D extends { readonly streamRequest: infer Schema e
     }
   : Inputs<Message>;
 
-/** Before TypeScript 6, the library `dom` does not declare a web stream as iterable. */
-type Inputs<Message> = AsyncIterable<Message> | Iterable<Message> | ReadableStream<Message>;
+type Inputs<Message> = AsyncIterable<Message> | Iterable<Message>;
 
 export type ServiceClient<M extends Methods, Options> = { readonly [Name in keyof M]: ClientMethod<M[Name], Options> };
 

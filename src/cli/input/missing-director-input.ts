@@ -12,8 +12,12 @@ export interface GivenDirectorFlags {
 }
 
 /** Whether the director is one of several, and has no data directory. */
-export function lacksData({ data, peers = {}, join }: GivenDirectorFlags): boolean {
-  return data === undefined && (join !== undefined || Object.keys(peers).length > 1);
+export function lacksData(flags: GivenDirectorFlags): boolean {
+  return flags.data === undefined && isOneOfSeveral(flags);
+}
+
+function isOneOfSeveral({ peers = {}, join }: GivenDirectorFlags): boolean {
+  return join !== undefined || Object.keys(peers).length > 1;
 }
 
 /**
@@ -22,24 +26,31 @@ export function lacksData({ data, peers = {}, join }: GivenDirectorFlags): boole
  * @param args the command line as it was given, beginning with `director`
  */
 export function missingInputError(flags: GivenDirectorFlags, args: readonly string[], reason?: string): UsageError {
-  const { certs, peers = {} } = flags;
-  const id =
-    flags.id ?? Object.keys(peers).find((peer) => peers[peer] === flags.listen) ?? Object.keys(peers)[0] ?? 'd1';
+  const { certs, peers } = flags;
+  const id = flags.id ?? exampleId(flags);
   const examples: Record<string, string> = {};
   if (flags.id === undefined) examples['--id'] = id;
-  if (flags.listen === undefined) examples['--listen'] = peers[id] ?? '127.0.0.1:7401';
+  if (flags.listen === undefined)
+    examples['--listen'] = peers === undefined ? '127.0.0.1:7401' : (peers[id] ?? 'HOST:PORT');
   if (lacksData(flags)) examples['--data'] = `data/${id}`;
   const missing = Object.keys(examples);
   const commands = [[...args, ...Object.entries(examples).flat()]];
   if (!canProvideCertificate(certs, id)) {
-    // The certificates of a new authority would be rejected by a running cluster.
-    const isNewCluster = flags.join === undefined;
-    missing.push(`a certificate${isNewCluster ? '' : ' of the cluster'} in the directory ${certs}`);
-    if (isNewCluster) commands.unshift(['certs', 'init', '--dir', certs]);
+    // Directors that each created their own authority would reject one another.
+    const origin = isOneOfSeveral(flags)
+      ? ' (run `flotilla certs init` once for the whole cluster, and copy the files)'
+      : '';
+    missing.push(`a certificate in the directory ${certs}${origin}`);
+    if (!isOneOfSeveral(flags)) commands.unshift(['certs', 'init', '--dir', certs]);
   }
   const problem = `missing ${new Intl.ListFormat('en-GB').format(missing)}`;
   const example = commands.map(commandLine).join(' && ');
   return new UsageError(`${reason === undefined ? '' : `${reason}; `}${problem}; for example, run: ${example}`);
+}
+
+/** Only the user knows which of several directors this is, so that is a placeholder. */
+function exampleId(flags: GivenDirectorFlags): string {
+  return isOneOfSeveral(flags) ? 'ID' : (Object.keys(flags.peers ?? {})[0] ?? 'd1');
 }
 
 function commandLine(args: readonly string[]): string {

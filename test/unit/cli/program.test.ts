@@ -215,22 +215,14 @@ describe('the command line', () => {
     const init = 'flotilla certs init --dir nowhere && ';
     const peers = 'a=10.0.0.1:1,b=10.0.0.2:1';
     const certificate = 'a certificate in the directory nowhere';
+    const shared = `${certificate} (run \`flotilla certs init\` once for the whole cluster, and copy the files)`;
     for (const [args, missing, before, added] of [
       [[], `--id, --listen and ${certificate}`, init, '--id d1 --listen 127.0.0.1:7401'],
       [['--id', 'x'], `--listen and ${certificate}`, init, '--listen 127.0.0.1:7401'],
-      [
-        ['--peers', peers, '--id', 'b'],
-        `--listen, --data and ${certificate}`,
-        init,
-        '--listen 10.0.0.2:1 --data data/b',
-      ],
-      [['--peers', peers, '--listen', '10.0.0.2:1'], `--id, --data and ${certificate}`, init, '--id b --data data/b'],
-      [
-        ['--join', '10.0.0.1:1', '--id', 'c', '--listen', '10.0.0.3:1'],
-        '--data and a certificate of the cluster in the directory nowhere',
-        '',
-        '--data data/c',
-      ],
+      [['--peers', 'a=10.0.0.1:1'], `--id, --listen and ${certificate}`, init, '--id a --listen 10.0.0.1:1'],
+      [['--peers', peers, '--id', 'b'], `--listen, --data and ${shared}`, '', '--listen 10.0.0.2:1 --data data/b'],
+      [['--peers', peers], `--id, --listen, --data and ${shared}`, '', '--id ID --listen HOST:PORT --data data/ID'],
+      [['--join', '10.0.0.1:1', '--id', 'c', '--listen', '10.0.0.3:1'], `--data and ${shared}`, '', '--data data/c'],
     ] as const) {
       const given = ['director', '--certs', 'nowhere', ...args];
       const error = await failure(...given);
