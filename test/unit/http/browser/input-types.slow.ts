@@ -40,7 +40,7 @@ describe('a web stream as the input of a call', () => {
     expect(errorsWith([])).to.deep.equal([]);
   });
 
-  it('compiles with the library dom of TypeScript 5, in which it is not iterable', () => {
+  it('compiles with the library dom', () => {
     expect(errorsWith(['lib.dom.d.ts'])).to.deep.equal([]);
   });
 });
@@ -51,11 +51,7 @@ function errorsWith(libraries: string[]): string[] {
   const lib = ['lib.esnext.d.ts', ...libraries];
   const options = { strict: true, skipLibCheck: true, module: ts.ModuleKind.NodeNext, lib, types: ['node'] };
   const host = ts.createCompilerHost(options);
-  host.readFile = (name) => {
-    if (name.endsWith('/src/program.ts')) return PROGRAM;
-    const text = readFileSync(name, 'utf8');
-    return name.endsWith('/lib.dom.d.ts') ? text.replace(/^ *\[Symbol\.asyncIterator\]\(.*$/gm, '') : text;
-  };
+  host.readFile = (name) => (name.endsWith('/src/program.ts') ? PROGRAM : readFileSync(name, 'utf8'));
   const diagnostics = ts.getPreEmitDiagnostics(ts.createProgram([path], options, host));
   return diagnostics.map((diagnostic) => ts.formatDiagnostic(diagnostic, host));
 }
