@@ -6,9 +6,9 @@ import { type ConnectEnvelope, readEnvelopes } from './browser/envelope.js';
 import { tooLarge } from './errors.js';
 import type { GatewaySettings } from './options.js';
 
-/** Returns the size that the content type declares, or `undefined` if the request is not a byte stream. */
+/** Returns the size that the browser client has declared, or `undefined` if the request is not a byte stream. */
 export function byteStreamSize({ headers }: Request): number | undefined {
-  const digits = /;\s*bytes=(\d+)/.exec(headers.get('content-type') ?? '')?.[1];
+  const digits = /connect\+json; bytes=(\d+)/.exec(headers.get('accept') ?? '')?.[1];
   return digits === undefined ? undefined : Number(digits);
 }
 
@@ -20,6 +20,7 @@ export function byteStreamSize({ headers }: Request): number | undefined {
  */
 export async function* byteStreamEnvelopes(
   body: AsyncIterable<Uint8Array>,
+  declaredBytes: number,
   { messageBytesMax, uploadBytesMax }: GatewaySettings,
 ): AsyncGenerator<ConnectEnvelope> {
   let sizeBytes = 0;
@@ -29,9 +30,11 @@ export async function* byteStreamEnvelopes(
     if (base64 === undefined && !mayBeRequest) throw new TypeError('it is not a chunk of bytes');
     mayBeRequest = false;
     sizeBytes += Math.floor(((base64?.length ?? 0) * 3) / 4);
-    if (sizeBytes > uploadBytesMax) throw tooLarge(uploadBytesMax, 'upload');
+    if ((base64 === undefined ? envelope.text.length : sizeBytes) > uploadBytesMax)
+      throw tooLarge(uploadBytesMax, 'upload');
     yield envelope;
   }
+  if (sizeBytes < declaredBytes) throw new TypeError(`the upload ends after ${sizeBytes} of ${declaredBytes} bytes`);
 }
 
 /** Cuts the base64 of a large envelope as it arrives, because parsing it whole would block the event loop. */

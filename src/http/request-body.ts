@@ -141,7 +141,7 @@ function uploadEnvelopes(exchange: HttpExchange, limited: AsyncIterable<Uint8Arr
   const sizeBytes = byteStreamSize(request);
   if (sizeBytes === undefined) return wholeEnvelopes(limited, settings);
   checkSize(sizeBytes, settings.uploadBytesMax, 'upload');
-  return byteStreamEnvelopes(splitChunks(exchange.body()), settings);
+  return byteStreamEnvelopes(splitChunks(exchange.body()), sizeBytes, settings);
 }
 
 function wholeEnvelopes(chunks: AsyncIterable<Uint8Array>, settings: GatewaySettings): AsyncIterable<ConnectEnvelope> {

@@ -181,7 +181,10 @@ function inputsOf({ kind, streamRequest }: AnyMethod, input: unknown): Inputs | 
   return openInputs(kind === 'serverStream' ? [input] : input);
 }
 
-/** Adds the size of a byte stream to the content type in `headers`, which allows the gateway to split its large chunks. */
+/**
+ * Adds the size of a byte stream to `headers`, which allows the gateway to split its large chunks. Like the other extensions, it is
+ * a parameter of `accept`: a new header would need a CORS rule, and routers may compare the content type exactly.
+ */
 async function bodyOf(prefix: unknown[], inputs: Inputs, headers: Headers, signal: AbortSignal): Promise<Blob> {
   const parts = prefix.map((message) => encodeEnvelope(0, stringifyMessage(message)));
   // The gateway would take a binary request for a chunk.
@@ -201,7 +204,7 @@ async function bodyOf(prefix: unknown[], inputs: Inputs, headers: Headers, signa
     signal.addEventListener('abort', () => reject(signal.reason));
     collect().then(resolve, reject);
   });
-  if (isBytes) headers.set('content-type', `${ENVELOPES_TYPE}; bytes=${sizeBytes}`);
+  if (isBytes) headers.append('accept', `${ENVELOPES_TYPE}; bytes=${sizeBytes}`);
   return new Blob(parts);
 }
 

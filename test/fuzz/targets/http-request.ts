@@ -25,7 +25,7 @@ export function seeds(): Uint8Array[] {
 
 export async function fuzz(data: Buffer): Promise<void> {
   await read(data, {});
-  if (data[0] === 0) await read(data, { 'content-type': 'application/connect+json; bytes=0' });
+  if (data[0] === 0) await read(data, { accept: 'application/connect+json; bytes=0' });
 }
 
 async function read(data: Buffer, headers: Record<string, string>): Promise<void> {

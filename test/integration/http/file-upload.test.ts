@@ -28,6 +28,32 @@ describe('a file that the browser client uploads', () => {
     return createClient({ url: 'http://localhost', fetch }).service(Files);
   }
 
+  function declaring(sizeBytes: number): () => RequestInit {
+    const type = 'application/connect+json';
+    return () => ({ headers: { 'content-type': type, accept: `${type}; bytes=${sizeBytes}` } });
+  }
+
+  it('has the same content type as other streams', async () => {
+    let type: string | null = null;
+    const { put } = filesBehind({}, ({ headers }) => {
+      type = new Headers(headers).get('content-type');
+      return {};
+    });
+    await put(byteStream(randomBytes(10), 10));
+    expect(type).to.equal('application/connect+json');
+  });
+
+  it('fails if it is shorter than its declared size', async () => {
+    const error = await failure(filesBehind({}, declaring(11)).put(byteStream(randomBytes(10), 10)));
+    expect(String(error)).to.include('the upload ends after 10 of 11 bytes');
+  });
+
+  it('fails if its request alone exceeds uploadBytesMax', async () => {
+    const { putAs } = filesBehind({ uploadBytesMax: 1_000 });
+    const error = await failure(putAs({ request: 'x'.repeat(1_000), messages: byteStream(randomBytes(10), 10) }));
+    expect(error).to.include({ message: "the upload exceeds the gateway's uploadBytesMax of 1000" });
+  });
+
   it("arrives whole in Chromium's chunks of 2 MiB", async () => {
     const file = randomBytes(5_000_000);
     expect(await filesBehind().put(byteStream(file, 2 * MIB))).to.include({ sha256: sha256Of(file) });
@@ -67,8 +93,7 @@ describe('a file that the browser client uploads', () => {
 
   it('may have exactly uploadBytesMax, and beyond that fails with the name of the limit', async () => {
     const limits = { uploadBytesMax: 10_000, messageBytesMax: 1_000 };
-    const understated = () => ({ headers: { 'content-type': 'application/connect+json; bytes=1' } });
-    for (const { putAs } of [filesBehind(limits), filesBehind(limits, understated)]) {
+    for (const { putAs } of [filesBehind(limits), filesBehind(limits, declaring(1))]) {
       for (const chunkBytes of [100, 4_000]) {
         const upload = (size: number) => putAs({ request: {}, messages: byteStream(randomBytes(size), chunkBytes) });
         await upload(10_000);
