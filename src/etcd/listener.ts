@@ -1,8 +1,9 @@
-import { METHODS } from 'node:http';
 import { createServer, type Server, type Socket } from 'node:net';
 import { FairTable, formatAddress, parseAddress, type SocketAddress } from '../base/index.js';
-import { listenOn } from '../system/index.js';
+import { listenOn, loadWithRealTimers } from '../system/index.js';
 import { type RejectionLog, remoteOf } from './rejections.js';
+
+const { METHODS } = loadWithRealTimers<typeof import('node:http')>('node:http');
 
 /** The protocol of a connection, detected from its first bytes. */
 export type Protocol = 'tls' | 'http2' | 'http1';

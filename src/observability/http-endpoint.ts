@@ -1,4 +1,4 @@
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { FairTable, FlotillaError, formatAddress, type Logger, parseAddress } from '../base/index.js';
 import { listenOn, loadWithRealTimers, nextIteration, paceServer, sleep } from '../system/index.js';
@@ -8,6 +8,7 @@ import { type HttpAccess, httpRejection } from './http-access.js';
 import { createHttpsServer } from './https-server.js';
 import { toJson } from './json.js';
 
+const { createServer } = loadWithRealTimers<typeof import('node:http')>('node:http');
 const { Server: TlsServer } = loadWithRealTimers<typeof import('node:https')>('node:https');
 
 /** The information about a node that the HTTP endpoint serves. */

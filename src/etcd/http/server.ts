@@ -1,7 +1,7 @@
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { MetadataUser } from '../../metadata/index.js';
-import { limitPipelining } from '../../system/index.js';
+import { limitPipelining, loadWithRealTimers } from '../../system/index.js';
 import type { Callers, EtcdCaller } from '../auth/callers.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError } from '../errors.js';
@@ -14,6 +14,8 @@ import { Http1Exchange, Http2Exchange, type HttpExchange } from './exchange.js';
 import { answerJson } from './json-gateway.js';
 import { answerKey } from './key-requests.js';
 import { type HttpRoute, routeOf } from './paths.js';
+
+const { createServer } = loadWithRealTimers<typeof import('node:http')>('node:http');
 
 export interface HttpApiOptions {
   readonly context: EtcdContext;

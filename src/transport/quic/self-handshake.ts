@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { duplexPair } from 'node:stream';
 import { FlotillaError, messageOf, serverNameOf } from '../../base/index.js';
-import { realDateMs } from '../../system/index.js';
+import { loadWithRealTimers, realDateMs } from '../../system/index.js';
 import type { TlsMaterial } from '../tls/key-material.js';
 import { closeReasonOf } from './connection/close-reason.js';
 import type { NativeConfig, NativeConnection } from './native.js';
@@ -55,7 +55,7 @@ function pass(from: NativeConnection, to: NativeConnection): number {
  * the material.
  */
 async function causeByOpenSsl({ ca, cert, key, identity }: TlsMaterial): Promise<string | undefined> {
-  const { connect, TLSSocket, createSecureContext } = await import('node:tls');
+  const { connect, TLSSocket, createSecureContext } = loadWithRealTimers<typeof import('node:tls')>('node:tls');
   const [near, far] = duplexPair();
   try {
     new TLSSocket(far as never, { isServer: true, secureContext: createSecureContext({ cert, key }) }).on(
