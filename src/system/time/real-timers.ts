@@ -31,16 +31,16 @@ export const realDateMs: () => number = /^function now\(\) \{\s*\[native code\]/
   ? Date.now
   : runInNewContext('Date.now');
 
-/** Loads a module of Node.js that keeps the timer functions which it finds at that time, and could otherwise keep fake ones. */
+/**
+ * Loads a module of Node.js that keeps the timer functions which it finds at that time, and could otherwise keep fake ones.
+ * Never import `node:http` instead: since Node.js 22, that evaluates its lazy exports, which load `node:tls` and `node:http2`.
+ */
 export function loadWithRealTimers<Module>(name: `node:${string}`): Module {
   const load = (): Module => process.getBuiltinModule(name) as Module;
-  const real = { setTimeout, clearTimeout, setImmediate };
-  const current = {
-    setTimeout: timers.setTimeout,
-    clearTimeout: timers.clearTimeout,
-    setImmediate: timers.setImmediate,
-  };
-  if (current.setTimeout === setTimeout && current.setImmediate === setImmediate) return load();
+  const real = { setTimeout, clearTimeout, setInterval, clearInterval, setImmediate };
+  const names = ['setTimeout', 'setInterval', 'setImmediate'] as const;
+  if (names.every((key) => timers[key] === real[key])) return load();
+  const current = Object.fromEntries(Object.entries(timers).filter(([key]) => key in real));
   Object.assign(timers, real);
   try {
     return load();
