@@ -206,6 +206,8 @@ test_on_node() {
   tests+=(test/integration/ownership/{async-context.full,real-sources.test,stream-ends.test,whole-inputs.test}.ts)
   # These depend on how V8 stores objects and hashes numbers.
   tests+=(test/unit/rpc/messages/{integer-keys,numeric-ids}.test.ts)
+  # Which timers the modules of Node.js keep depends on its version.
+  tests+=(test/process/system/mock-timers.slow.ts)
   # Packing and installing takes minutes, so only the oldest and the newest version do it, unless `slow` runs on that major
   # version. The others run the built package.
   if contains "${OLDER_NODE_VERSIONS[0]} $NEWEST_NODE_VERSION" "$1" && [[ $(node --version) != "v$1".* ]]; then
