@@ -5,6 +5,7 @@ export { BUSY_NOTICE_BYTE, isAuthenticNotice, readBusyNotice } from './busy-noti
 export { cgroupCores, type ReadFile } from './cgroup.js';
 export { ChunkScheduler } from './chunk-scheduler.js';
 export { certificateDateMs, systemClock } from './clock.js';
+export { createThread } from './create-thread.js';
 export { deferringWith } from './deferring.js';
 export { listenOn } from './listen.js';
 export { systemBusyMs, systemLoopMeter } from './loop-meter.js';

@@ -1,8 +1,9 @@
 import { url as inspectorUrl } from 'node:inspector';
-import { Worker } from 'node:worker_threads';
+import type { Worker } from 'node:worker_threads';
 import { transportMark } from '../base/index.js';
 import { archivedSource } from './archived-source.js';
 import { type BlockedPeriod, BUSY_CHECK_MS, type WatchedWorker } from './busy-detector.js';
+import { createThread } from './create-thread.js';
 import { clearInterval, setInterval } from './time/real-timers.js';
 
 export interface WatchdogOptions {
@@ -123,7 +124,7 @@ class WatchdogThread {
     const extension = import.meta.url.slice(import.meta.url.lastIndexOf('.'));
     const file = new URL(`./watchdog-thread${extension}`, import.meta.url);
     const source = archivedSource(file);
-    const worker = new Worker(source ?? file, {
+    const worker = createThread(source ?? file, {
       // Node.js detects whether the source is an ES module or CommonJS.
       eval: source !== undefined,
       workerData: { heartbeat: this.heartbeat, transportMark } satisfies WatchdogThreadData,

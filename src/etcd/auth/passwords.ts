@@ -1,8 +1,8 @@
 import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
-import { Worker } from 'node:worker_threads';
 import { KeyedSemaphore, Quota } from '../../base/index.js';
+import { createThread } from '../../system/index.js';
 import { CANCELLED, TOO_MANY } from '../grpc/status.js';
 
 /** A caller that waits for a hash. */
@@ -68,7 +68,7 @@ function derive(password: string, salt: Buffer): Promise<Buffer> {
 /** The library is JavaScript, and would block the event loop. A thread for each attempt is enough, because success replaces the hash. */
 async function matchesBcrypt(password: string, hash: string): Promise<boolean> {
   const library = createRequire(import.meta.url).resolve('bcryptjs');
-  const thread = new Worker(BCRYPT_THREAD, { eval: true, workerData: { library, password, hash } });
+  const thread = createThread(BCRYPT_THREAD, { eval: true, workerData: { library, password, hash } });
   const [matches] = await once(thread, 'message');
   return matches === true;
 }

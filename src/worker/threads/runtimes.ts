@@ -2,8 +2,8 @@
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
-import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads';
-import { clearTimeout, performance, setTimeout, sleep } from '../../system/index.js';
+import { MessageChannel, receiveMessageOnPort } from 'node:worker_threads';
+import { clearTimeout, createThread, performance, setTimeout, sleep } from '../../system/index.js';
 import { releaseFlagLock } from './addon-stack.js';
 import { type Death, deathAtHeapLimit, deathByExit, deathBySignal, deathOfThread } from './death.js';
 import { FatalReport } from './fatal-report.js';
@@ -43,7 +43,7 @@ export function startThread(
   const shared = new Int32Array(new SharedArrayBuffer(Object.keys(SHARED).length * Int32Array.BYTES_PER_ELEMENT));
   const workerData: ThreadData = { module, port: port2, shared, flagLock };
   const { url, argv } = threadEntry(entryPoint());
-  const thread = new Worker(url, { argv, workerData, transferList: [port2] });
+  const thread = createThread(url, { argv, workerData, transferList: [port2] });
   const { threadId } = thread;
   const outputs = [thread.stdout, thread.stderr];
   const stopper = new ThreadStopper(thread, shared, terminateWithAddons);

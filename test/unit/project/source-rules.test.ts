@@ -57,6 +57,14 @@ describe('the code that webpack bundles', () => {
   });
 });
 
+describe('the code that Turbopack traces', () => {
+  it('starts threads with createThread, because new Worker makes next build fail', () => {
+    const startsThread = (text: string): boolean =>
+      text.includes('node:worker_threads') && text.includes('new Worker(');
+    expect(sources.filter((path) => startsThread(readProjectFile(path)))).to.deep.equal([]);
+  });
+});
+
 describe('the tests', () => {
   it('are all run: none is marked only or skip', () => {
     const marked = tests.filter((path) =>
