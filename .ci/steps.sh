@@ -54,7 +54,7 @@ The release gate adds these, and needs root and Rust:
   fuzz         gives the decoders random inputs from a new seed
   behaviour    the examples and public-API tests of releases, against the current package
   fallback     the demo without native addons, and so over TCP
-  long         the socket tests of the full tier: attacks, the soak test, networks, rollbacks, installations from git
+  long         the socket tests of the full tier: attacks, the soak test, networks, rollbacks, installations from git, Next.js
   chaos        all faults from a new seed: $CHAOS
   versions     transport, HTTP, pools and the package on other Node.js versions: $VERSIONS
   addon        networks, HTTP, pools, attacks, the workload and the package on the addon

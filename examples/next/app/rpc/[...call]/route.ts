@@ -1,0 +1,14 @@
+// ANCHOR: route
+import { createGateway, type FetchHandler } from 'flotilla-rpc/http';
+import { clusterClient } from '@/cluster';
+import { Videos } from '@/service';
+
+let gateway: FetchHandler | undefined;
+
+async function handle(request: Request): Promise<Response> {
+  gateway ??= createGateway(await clusterClient(), { services: [Videos], prefix: '/rpc' });
+  return await gateway(request);
+}
+
+export { handle as GET, handle as POST, handle as DELETE };
+// ANCHOR_END: route

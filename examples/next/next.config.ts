@@ -1,0 +1,5 @@
+// ANCHOR: config
+export default {
+  serverExternalPackages: ['flotilla-rpc'],
+};
+// ANCHOR_END: config
