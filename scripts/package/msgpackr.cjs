@@ -21,6 +21,7 @@ function _nameFilesForTracers() {
     require.resolve('@koromix/koffi-linux-x64/musl_x64/koffi.node');
     require.resolve('bcryptjs');
     require.resolve('./watchdog-thread.js');
+    require('node:fs').readdirSync(`${__dirname}/engine`);
   } catch {
     // Tracers accept a missing package only in a `try` block.
   }
