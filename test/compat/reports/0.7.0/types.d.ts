@@ -1,9 +1,9 @@
 import type { Http2ServerRequest } from 'node:http2';
 import type { Http2ServerResponse } from 'node:http2';
-import { IncomingMessage } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import { KeyObject } from 'node:crypto';
 import type { ServerOptions as ServerOptions_3 } from 'node:http';
-import { ServerResponse } from 'node:http';
+import type { ServerResponse } from 'node:http';
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import * as v from 'valibot';
 import { X509Certificate } from 'node:crypto';
@@ -5764,7 +5764,7 @@ function removeFromDenyList(dir: string, fingerprint: string): boolean;
 
 function removeSchedule(metadata: Metadata, name: string): Promise<void>;
 
-function reopenable<Message>(open: () => AsyncIterable<Message> | Iterable<Message> | PromiseLike<AsyncIterable<Message> | Iterable<Message>>): AsyncIterable<Message>;
+function reopenable<Message>(open: () => AsyncIterable<Message> | Iterable<Message> | ReadableStream<Message> | PromiseLike<AsyncIterable<Message> | Iterable<Message> | ReadableStream<Message>>): AsyncIterable<Message>;
 
 function repairLog(dir: string, options?: RepairOptions): Promise<RepairReport>;
 
