@@ -1,6 +1,5 @@
 import { ClusterClient, ensureNodeCertificate } from 'flotilla-rpc';
 
-// ANCHOR: client
 const cache = globalThis as { flotilla?: Promise<ClusterClient> | undefined };
 
 export function getClient(): Promise<ClusterClient> {
@@ -10,7 +9,6 @@ export function getClient(): Promise<ClusterClient> {
   });
   return cache.flotilla;
 }
-// ANCHOR_END: client
 
 async function connect(): Promise<ClusterClient> {
   return await ClusterClient.connect({

@@ -176,10 +176,10 @@ const SUBPATHS = Object.keys(JSON.parse(read('package.json')).exports).filter((p
 
 const ROUTES = {
   client: `
-    import { clusterClient } from '@/cluster';
+    import { getClient } from '@/cluster';
     import { Videos } from '@/service';
     export async function GET() {
-      const client = await clusterClient();
+      const client = await getClient();
       const clients = (globalThis.seenClients ??= new Set()).add(client).size;
       const added = await client.service(Videos).added?.({});
       return Response.json({ clients, added, methods: Object.keys(Videos.methods) });

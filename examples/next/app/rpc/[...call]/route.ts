@@ -1,12 +1,12 @@
 // ANCHOR: route
 import { createGateway, type FetchHandler } from 'flotilla-rpc/http';
-import { clusterClient } from '@/cluster';
+import { getClient } from '@/cluster';
 import { Videos } from '@/service';
 
 let gateway: FetchHandler | undefined;
 
 async function handle(request: Request): Promise<Response> {
-  gateway ??= createGateway(await clusterClient(), { services: [Videos], prefix: '/rpc' });
+  gateway ??= createGateway(await getClient(), { services: [Videos], prefix: '/rpc' });
   return await gateway(request);
 }
 
