@@ -204,7 +204,8 @@ async function bodyOf(prefix: unknown[], inputs: Inputs, headers: Headers, signa
     signal.addEventListener('abort', () => reject(signal.reason));
     collect().then(resolve, reject);
   });
-  if (isBytes) headers.append('accept', `${ENVELOPES_TYPE}; bytes=${sizeBytes}`);
+  // Without the header, `fetch` would accept any type.
+  if (isBytes) headers.set('accept', `${headers.get('accept') ?? '*/*'}, ${ENVELOPES_TYPE}; bytes=${sizeBytes}`);
   return new Blob(parts);
 }
 

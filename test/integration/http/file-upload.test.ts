@@ -33,14 +33,15 @@ describe('a file that the browser client uploads', () => {
     return () => ({ headers: { 'content-type': type, accept: `${type}; bytes=${sizeBytes}` } });
   }
 
-  it('has the same content type as other streams', async () => {
-    let type: string | null = null;
+  it('has the same content type as other streams, and accepts any response', async () => {
+    let sent = new Headers();
     const { put } = filesBehind({}, ({ headers }) => {
-      type = new Headers(headers).get('content-type');
+      sent = new Headers(headers);
       return {};
     });
     await put(byteStream(randomBytes(10), 10));
-    expect(type).to.equal('application/connect+json');
+    expect(sent.get('content-type')).to.equal('application/connect+json');
+    expect(sent.get('accept')).to.equal('*/*, application/connect+json; bytes=10');
   });
 
   it('fails if it is shorter than its declared size', async () => {
