@@ -8,7 +8,7 @@ import { type HttpAccess, httpRejection } from './http-access.js';
 import { createHttpsServer } from './https-server.js';
 import { toJson } from './json.js';
 
-const { createServer } = loadWithRealTimers<typeof import('node:http')>('node:http');
+const http = loadWithRealTimers<typeof import('node:http')>('node:http');
 const { Server: TlsServer } = loadWithRealTimers<typeof import('node:https')>('node:https');
 
 /** The information about a node that the HTTP endpoint serves. */
@@ -80,7 +80,7 @@ async function serverFor(
   host: string,
   onRequest: (request: IncomingMessage, response: ServerResponse) => void,
 ): Promise<Server> {
-  if (token !== undefined || LOOPBACK.test(host)) return createServer(TIMEOUTS, onRequest);
+  if (token !== undefined || LOOPBACK.test(host)) return http.createServer(TIMEOUTS, onRequest);
   if (tls === undefined) {
     const message = `--http ${text} is open to other machines, so it needs a token or certificates`;
     throw new FlotillaError('OPTION_INVALID', message);

@@ -15,7 +15,7 @@ import { answerJson } from './json-gateway.js';
 import { answerKey } from './key-requests.js';
 import { type HttpRoute, routeOf } from './paths.js';
 
-const { createServer } = loadWithRealTimers<typeof import('node:http')>('node:http');
+const http = loadWithRealTimers<typeof import('node:http')>('node:http');
 
 export interface HttpApiOptions {
   readonly context: EtcdContext;
@@ -44,7 +44,7 @@ export class HttpApi {
 
   /** Serves HTTP/1.1 on connections that it is given with `emit('connection', socket)`. */
   createServer(callerOf: (request: IncomingMessage) => EtcdCaller | undefined): Server {
-    const server = createServer(TIMEOUTS, (request, response) => {
+    const server = http.createServer(TIMEOUTS, (request, response) => {
       const connection = callerOf(request);
       if (connection === undefined) response.destroy();
       else if (this.track(request.socket, response)) void this.serve(connection, new Http1Exchange(request, response));
