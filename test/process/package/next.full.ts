@@ -60,7 +60,9 @@ describe('the Next.js example', () => {
     it('has the files that the package loads or starts by their paths', async () => {
       const files = await json(fetch(`${url}/files`));
       expect(files).to.deep.equal({ hasKoffi: process.platform === 'linux', runners: ['process', 'thread'] });
-      expect(server?.output, server?.output).to.not.match(/"level":|Error|⚠(?!.*"next start")/);
+      // The compiler of `next dev` runs in the same process, and can block the worker.
+      const output = server?.output.replaceAll(/^.*blocked the event loop.*$/gm, '');
+      expect(output, output).to.not.match(/"level":|Error|⚠(?!.*"next start")/);
     });
   }
 
@@ -96,7 +98,8 @@ describe('the Next.js example', () => {
       await json(fetch(`${url}/client`));
       project.write('cluster.ts', `${read('examples/next/cluster.ts')}\nexport const edited = true;`);
       project.write('service.ts', read('examples/next/service.ts').replace('upload:', 'added: unary(), upload:'));
-      await until(async () => (await json(fetch(`${url}/client`))).methods.includes('added'));
+      // A request can fail while a module is half written.
+      await until(async () => /"methods":\[.*"added"/.test(await (await fetch(`${url}/client`)).text()));
       expect(await json(fetch(`${url}/client`))).to.include({ clients: 1, added: 'added' });
       expect(await json(post(`${url}/rpc/videos/added`))).to.equal('added');
     });

@@ -42,7 +42,8 @@ async function timeOutHttpRequest(): Promise<void> {
   await once(server, 'listening');
   const socket = connect((server.address() as AddressInfo).port, '127.0.0.1');
   socket.write('GET / HTTP/1.1\r\n');
-  await once(socket.resume(), 'close');
+  // If the server has not read the request yet, it resets the connection.
+  await new Promise((resolve) => socket.on('error', resolve).on('close', resolve).resume());
   server.close();
 }
 
