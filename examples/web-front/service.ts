@@ -1,6 +1,7 @@
 import { bidiStream, clientStream, defineService, serverStream, unary } from 'flotilla-rpc/client';
 import * as v from 'valibot';
 
+// ANCHOR: service
 /** An id becomes a file name. */
 const Id = v.pipe(v.string(), v.uuid());
 
@@ -13,6 +14,7 @@ export const Media = defineService('media', {
   /** Answers each phrase with one caption. */
   captions: bidiStream({ input: v.string(), output: v.string() }),
 });
+// ANCHOR_END: service
 
 export function isId(id: string): boolean {
   return v.is(Id, id);
