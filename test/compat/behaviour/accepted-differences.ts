@@ -212,6 +212,7 @@ export const ACCEPTED_DIFFERENCES: readonly AcceptedDifference[] = [
     reason: 'Not promised: the size of the browser client. A current test has its limit.',
     tests: [
       { file: '0.3.0/test/unit/http/browser/bundle.test.ts', title: 'under 5 KB gzipped', error: 'to be below 5000' },
+      { file: '0.4.0/test/unit/http/browser/bundle.test.ts', title: 'under 7 KB gzipped', error: 'to be below 7000' },
     ],
   },
   {
