@@ -30,8 +30,9 @@ export async function* byteStreamEnvelopes(
     if (base64 === undefined && !mayBeRequest) throw new TypeError('it is not a chunk of bytes');
     mayBeRequest = false;
     sizeBytes += Math.floor(((base64?.length ?? 0) * 3) / 4);
-    if ((base64 === undefined ? envelope.text.length : sizeBytes) > uploadBytesMax)
-      throw tooLarge(uploadBytesMax, 'upload');
+    // The request before the chunks is not a part of the file, so the limit applies to it separately.
+    const countedBytes = base64 === undefined ? envelope.text.length : sizeBytes;
+    if (countedBytes > uploadBytesMax) throw tooLarge(uploadBytesMax, 'upload');
     yield envelope;
   }
   if (sizeBytes < declaredBytes) throw new TypeError(`the upload ends after ${sizeBytes} of ${declaredBytes} bytes`);
