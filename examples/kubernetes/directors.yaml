@@ -45,7 +45,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: director
-          image: flotilla:0.7.0
+          image: flotilla:0.8.0
           securityContext:
             allowPrivilegeEscalation: false
             capabilities: { drop: [ALL] }
