@@ -15,6 +15,7 @@ export const RELEASES: Readonly<Record<string, string>> = {
   '0.4.0': '4d692bc8',
   '0.5.0': '2f98bca8',
   '0.6.0': '613d12f6',
+  '0.7.0': 'a4b08e81',
 };
 
 /**

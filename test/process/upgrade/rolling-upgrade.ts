@@ -19,6 +19,7 @@ const LEVELS: Readonly<Record<string, number>> = {
   '0.4.0': 5,
   '0.5.0': 5,
   '0.6.0': 5,
+  '0.7.0': 5,
 };
 
 export function describeUpgrade(
