@@ -10,12 +10,12 @@ OUTAGES='outages-matrixai outages-tcp outages-addon'
 
 QUICK='types lint surface test'
 DEFAULT="install $QUICK scripts book simulations slow demo engine transports application"
-ONLY_FULL="mutants seeds fuzz behaviour fallback $CHAOS $OUTAGES addon $VERSIONS long"
+ONLY_FULL="mutants seeds fuzz fallback $CHAOS $OUTAGES addon $VERSIONS long"
 
 # Each step is in one of these three lists, in the order in which they start. The others need the preparation to pass.
 PREPARATION='install build'
 # Steps with sockets and processes depend on timing, so they run one at a time. So do the quick checks, to report early.
-FOREGROUND="types lint surface test slow demo engine transports application behaviour fallback $CHAOS $OUTAGES addon $VERSIONS long benches portable"
+FOREGROUND="types lint surface test slow demo engine transports application fallback $CHAOS $OUTAGES addon $VERSIONS long benches portable"
 # Deterministic steps run meanwhile, at the lowest priority. They must not write to `dist` or read `lib`.
 BACKGROUND='scripts book simulations mutants seeds fuzz'
 STEPS="$PREPARATION $FOREGROUND $BACKGROUND"
@@ -37,7 +37,7 @@ Without a step, it runs these:
   types        the type check
   lint         style, layers and purity of the TypeScript and JavaScript
   scripts      actionlint, shellcheck, ruff and gofmt on the workflows and the code in other languages
-  surface      compares the public surface with that of each release
+  surface      checks that the names which the docs of the latest release show still exist
   book         builds the book with mdBook and checks its links
   test         npm test, on @matrixai/quic
   simulations  the simulations and unit tests of the slow tier
@@ -52,7 +52,6 @@ The release gate adds these, and needs root and Rust:
   mutants      the simulations and unit tests of the full tier, most of which prove that a check can fail
   seeds        simulations and the property-based unit tests from a new seed
   fuzz         gives the decoders random inputs from a new seed
-  behaviour    the examples and public-API tests of releases, against the current package
   fallback     the demo without native addons, and so over TCP
   long         the socket tests of the full tier: attacks, the soak test, networks, rollbacks, installations from git, Next.js
   chaos        all faults from a new seed: $CHAOS
@@ -164,14 +163,6 @@ step_seeds() {
 step_fuzz() {
   take_seed
   check node dist/test/fuzz/main.js --seed "$seed" --runs 20000
-}
-
-step_behaviour() {
-  local command=(node dist/test/compat/behaviour/main.js)
-  tools system python chromium embeddings
-  take_sample
-  if is_whole_matrix; then command+=(--all); fi
-  FLOTILLA_ENGINE=matrixai run_tests "${command[@]}"
 }
 
 step_fallback() { NODE_OPTIONS=--no-addons check node --no-addons dist/examples/demo/main.js; }

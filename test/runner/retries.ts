@@ -3,9 +3,7 @@
  * it. So only listed files are retried, and a new or renamed file is not.
  */
 export function mayRetry(file: string): boolean {
-  // The tests of releases get the rule of the current file. Their tier may differ, and 0.1.0 had another folder for QUIC.
-  const name = file.replace(/\.\w+\.ts$/, '').replace('/integration/quic/', '/integration/transport/quic/');
-  return RETRYABLE.includes(name);
+  return RETRYABLE.includes(file.replace(/\.\w+\.ts$/, ''));
 }
 
 /**

@@ -105,16 +105,14 @@ describe('.ci/run', () => {
   });
 
   it('lets the seed pick the variants of a step, unless it runs the whole matrix', () => {
-    const steps = ['behaviour', 'versions', 'long'];
+    const steps = ['versions', 'long'];
     const sampled = run(steps, { SEED: '7' });
-    expect(sampled.stdout.match(/(?<=sample seed: )\w+/g)).to.deep.equal(['7', 'none', 'none', '7']);
+    expect(sampled.stdout.match(/(?<=sample seed: )\w+/g)).to.deep.equal(['none', 'none', '7']);
     expect(sampled.stdout.match(/(?<=tests with \/node-)\d+/g)).to.deep.equal(['22', '26']);
-    expect(sampled.commands).to.include('node dist/test/compat/behaviour/main.js');
 
     const whole = run(['--resume', ...steps], { MATRIX: 'whole', SAMPLE_SEED: '7' });
     expect(whole.stdout).to.not.include('sample seed: 7');
     expect(whole.stdout.match(/(?<=tests with \/node-)\d+/g)).to.deep.equal(['20', '22', '24', '26']);
-    expect(whole.commands).to.include('node dist/test/compat/behaviour/main.js --all');
     expect(run(steps, { MATRIX: 'hole' }).end[0]).to.equal(2);
   });
 

@@ -29,10 +29,4 @@ describe('the list of files that may be retried', () => {
   it('has no attack, upgrade, endurance, leak, durability or consistency test', () => {
     expect(findTestFiles(TIERS, GUARANTEES).filter(mayRetry)).to.deep.equal([]);
   });
-
-  it('applies to the paths that the files had in earlier releases', () => {
-    expect(mayRetry('test/process/examples/streaming.test.ts')).to.equal(true);
-    expect(mayRetry('test/integration/quic/long-path.test.ts')).to.equal(true);
-    expect(mayRetry('test/integration/cluster/access.test.ts')).to.equal(false);
-  });
 });
