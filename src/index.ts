@@ -146,7 +146,7 @@ export type { StrategyName } from './config/index.js';
 
 // Options.
 export type { Duration, Size } from './base/index.js';
-export type { Compatibility, Options, PresetName } from './config/index.js';
+export type { Options, PresetName } from './config/index.js';
 
 // Certificates.
 export { ensureNodeCertificate, type NodeCertificateFiles, type NodeCertificateOptions } from './certs/index.js';

@@ -134,7 +134,6 @@ const COMMON_OPTIONS = {
   'Scheduled backups': ['backup.folder', 'backup.command', 'backup.intervalMs', 'backup.keepCount'],
   'Failures and partitions': ['rpc.silenceMs', 'lease.ttlMs', 'raft.electionTimeoutMs', 'lease.staleRulesMsMax'],
   'QUIC and TCP': ['transport.protocol', 'transport.engine'],
-  Upgrading: ['compatibility'],
 };
 
 /** The top-level groups of options, from application-level to low-level. */

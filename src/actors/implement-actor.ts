@@ -50,7 +50,7 @@ export function implementActor<M extends ActorMethods, State>(
 function settingsOf(
   { name, methods }: Service,
   options: ActorOptions<ActorMethods, unknown>,
-  { toleratedPauseMs = 0, releaseDefaults }: Partial<WorkerHost> = {},
+  { toleratedPauseMs = 0 }: Partial<WorkerHost> = {},
 ): ActorSettings {
   const invalid = (message: string) => new FlotillaError('OPTION_INVALID', `actor type ${name}: ${message}`);
   if (typeof options?.state !== 'function' || !isRecord(options.handlers as unknown)) {
@@ -58,8 +58,7 @@ function settingsOf(
   }
   rejectUnknownOptions(options, OPTION_NAMES, `actor type ${name}`);
   const { state, store, version = 1, migrate, readOnly = [] } = options;
-  const defaults = { keepChanges: false, copyState: 'onSave', ...releaseDefaults?.actors } as const;
-  const { keepChanges = defaults.keepChanges, copyState = defaults.copyState } = options;
+  const { keepChanges = false, copyState = 'onSave' } = options;
   if (!Number.isInteger(version) || version < 1 || version > VERSION_MAX) {
     throw invalid(`option version is ${String(version)}; allowed: integers in 1..${VERSION_MAX}`);
   }
@@ -106,7 +105,7 @@ function settingsOf(
     readOnly,
     keepChanges: keeping,
     copyState,
-    streamGraceMs: number('streamGraceMs', defaults.streamGraceMs),
+    streamGraceMs: number('streamGraceMs'),
     isEvictable: breakpointMs !== undefined && options.leaseMs === undefined,
     leaseMs: number('leaseMs', breakpointMs),
     idleMs: number('idleMs'),

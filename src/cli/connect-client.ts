@@ -85,8 +85,8 @@ export async function withMetadata<T>(flags: ConnectFlags, use: (metadata: Metad
 }
 
 /** Raises the options that would give up on a slow director before `timeoutMs`. */
-function patientOptions({ compatibility, transport, rpc, reconnect }: Options, timeoutMs: number) {
-  const settings = parseClientOptions({ compatibility, transport, rpc, reconnect });
+function patientOptions({ transport, rpc, reconnect }: Options, timeoutMs: number) {
+  const settings = parseClientOptions({ transport, rpc, reconnect });
   const handshakeTimeoutMs = Math.max(settings.transport.handshakeTimeoutMs, Math.min(timeoutMs, HANDSHAKE_MS_MAX));
   // A silent handshake is replaced after this time at most.
   const maxMs = Math.max(settings.reconnect.maxMs, Math.min(timeoutMs, RECONNECT_MS_MAX));

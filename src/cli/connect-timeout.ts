@@ -1,7 +1,7 @@
 /** How long a command waits for a director, and what it advises when none has answered. */
 import { isSilence } from '../admin/index.js';
 import { formatDuration, RpcError } from '../base/index.js';
-import { parseTransportOptions, releaseDefaults } from '../config/index.js';
+import { parseTransportOptions } from '../config/index.js';
 import { type ConnectFlags, optionsOf } from './input/shared-options.js';
 import { printError } from './output/print.js';
 import { checkPorts, type PortState } from './port-check.js';
@@ -30,11 +30,7 @@ export interface WaitOptions {
 export async function waitForDirector<T>(
   flags: ConnectFlags,
   connect: (attempt: ConnectAttempt) => Promise<T>,
-  {
-    firstMs = defaultTimeoutMs(flags) ?? FIRST_MS,
-    checkPorts: check = checkPorts,
-    report = printError,
-  }: WaitOptions = {},
+  { firstMs = FIRST_MS, checkPorts: check = checkPorts, report = printError }: WaitOptions = {},
 ): Promise<T> {
   const run = async (attempt: ConnectAttempt): Promise<T> => {
     try {
@@ -58,27 +54,19 @@ export async function waitForDirector<T>(
 
 /** How long a director that is known to be there may take to answer. */
 export function answerTimeoutMs(flags: ConnectFlags): number {
-  const timeoutMs =
-    flags.connectTimeout ?? defaultTimeoutMs(flags) ?? Math.max(SLOW_DIRECTOR_MS, handshakeTimeoutMs(flags));
+  const timeoutMs = flags.connectTimeout ?? Math.max(SLOW_DIRECTOR_MS, handshakeTimeoutMs(flags));
   return Math.min(timeoutMs, commandTimeoutMs(flags));
 }
 
 function secondAttemptMs(flags: ConnectFlags, port: PortState, waitedMs: number): number {
-  if (defaultTimeoutMs(flags) !== undefined) return 0;
   const leftMs = commandTimeoutMs(flags) - waitedMs;
   if (port === 'open') return Math.min(answerTimeoutMs(flags), leftMs);
   const configuredMs = handshakeTimeoutMs(flags);
   return port === 'unknown' && configuredMs > waitedMs ? Math.min(configuredMs, leftMs) : 0;
 }
 
-/** The default of `--connect-timeout`, if the option `compatibility` gives it one. */
-function defaultTimeoutMs(flags: ConnectFlags): number | undefined {
-  return releaseDefaults(optionsOf(flags).compatibility).commands?.connectTimeoutMs;
-}
-
 function handshakeTimeoutMs(flags: ConnectFlags): number {
-  const { transport, compatibility } = optionsOf(flags);
-  return parseTransportOptions(transport, compatibility).handshakeTimeoutMs;
+  return parseTransportOptions(optionsOf(flags).transport).handshakeTimeoutMs;
 }
 
 /** The default of `--timeout` does not limit connecting, because it would override the configuration. */

@@ -1,13 +1,7 @@
 import { AccessControl, AccessFollower } from '../access/index.js';
 import { DirectorClient } from '../admin/index.js';
 import { LIMITS, Quota, type SocketAddress } from '../base/index.js';
-import {
-  type ClientSettings,
-  classTimeoutsMs,
-  queueSettings,
-  type ReleaseDefaults,
-  releaseDefaults,
-} from '../config/index.js';
+import { type ClientSettings, classTimeoutsMs } from '../config/index.js';
 import { LeaderRoute, Metadata, RemoteBackend } from '../metadata/index.js';
 import { channelOpener, closeSockets, commonMetrics, type NodeRuntime } from '../node/index.js';
 import type { Metric } from '../observability/index.js';
@@ -45,7 +39,7 @@ export interface CommonParts {
   readonly runtime: Pick<NodeRuntime, 'clock' | 'random' | 'logger' | 'resolve'>;
   readonly settings: Pick<
     ClientSettings,
-    'balancing' | 'compatibility' | 'network' | 'outlier' | 'reconnect' | 'retry' | 'rpc' | 'transport'
+    'balancing' | 'network' | 'outlier' | 'reconnect' | 'retry' | 'rpc' | 'transport'
   >;
   readonly directors: readonly SocketAddress[];
   readonly open: (target: ChannelTarget) => NodeChannel;
@@ -80,8 +74,6 @@ export interface ClusterClientDependencies {
   readonly accessFollower?: AccessFollower | undefined;
   readonly interceptors: readonly ClientInterceptor<ClusterCallOptions>[];
   readonly measure: () => readonly Metric[];
-  /** @internal */
-  readonly releaseDefaults?: ReleaseDefaults;
   /** Returns the route to the leader, which is created at its first use. @internal */
   readonly route: () => LeaderRoute;
   /** Creates the metadata client. Called when it is first used. */
@@ -126,7 +118,7 @@ export function assembleClient(
     reporter,
     // A call without a reservation holds back its client's further requests for slots until it is answered. It would wait
     // forever for a nested call of the same client, which needs one of the slots that a pool lends to workers.
-    alwaysReserves: options.ownId !== undefined || settings.rpc.alwaysReserveSlots,
+    alwaysReserves: options.ownId !== undefined,
     callsMax: settings.rpc.queuedCallsMax,
   });
   const workers: WorkerSet = workerSet(options, table, watcher, { router, queue, reporter });
@@ -146,7 +138,6 @@ export function assembleClient(
     attemptsMax: settings.retry.attemptsMax,
     backoff: settings.retry.backoff,
     waitForReconnect: settings.retry.waitForReconnect,
-    closeUnreadInput: settings.rpc.closeUnreadInput,
     loadShedding: settings.rpc.loadShedding,
     methodCalls: new Map(),
     streamCalls: new Map(),
@@ -180,7 +171,6 @@ export function assembleClient(
     openMetadata,
     interceptors,
     dispose,
-    releaseDefaults: releaseDefaults(settings.compatibility),
   };
 }
 
@@ -262,7 +252,12 @@ function leaderAccess(
     return created;
   };
   const openMetadata = (): Metadata =>
-    new Metadata({ ...common, ...queueSettings(settings), onShed, backend: new RemoteBackend(route(), clock, logger) });
+    new Metadata({
+      ...common,
+      loadShedding: settings.rpc.loadShedding,
+      onShed,
+      backend: new RemoteBackend(route(), clock, logger),
+    });
   return { route, openMetadata };
 }
 

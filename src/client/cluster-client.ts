@@ -83,7 +83,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     this.registry = deps.registry;
     this.director = new CurrentDirector(deps.watcher, deps.route, deps.env);
     this.admin = new ClusterAdmin(this.director);
-    this.lifetime = { clock: deps.env.clock, ended: this.closed.signal, closeUnreadInput: deps.env.closeUnreadInput };
+    this.lifetime = { clock: deps.env.clock, ended: this.closed.signal };
     this.invoke = capturingChain<ClusterCallOptions>(
       this.lifetime,
       deps.interceptors,
@@ -130,11 +130,6 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   get metadata(): Metadata {
     this.openedMetadata ??= this.deps.openMetadata();
     return this.openedMetadata;
-  }
-
-  /** What the option `compatibility` selects. @internal */
-  get releaseDefaults(): ClusterClientDependencies['releaseDefaults'] {
-    return this.deps.releaseDefaults;
   }
 
   /** Returns the typed client of a service: `client.service(Text).count({ text }, { filter: 'zone=a' })`. */

@@ -158,19 +158,9 @@ export class ContextClient implements Caller<ClusterCallOptions> {
     }) as AsyncGenerator<unknown>;
   }
 
-  /** @internal */
-  get closeUnreadInput(): CallerLifetime['closeUnreadInput'] {
-    return this.node.client.lifetime.closeUnreadInput;
-  }
-
-  /** @internal */
-  get releaseDefaults(): ClusterClient['releaseDefaults'] {
-    return this.node.client.releaseDefaults;
-  }
-
   private lifetime(): CallerLifetime {
-    const { clock, ended, closeUnreadInput } = this.node.client.lifetime;
-    return { clock, ended: eitherSignal(ended, this.context.signal), closeUnreadInput };
+    const { clock, ended } = this.node.client.lifetime;
+    return { clock, ended: eitherSignal(ended, this.context.signal) };
   }
 
   /** @throws RpcError `INPUT_INVALID` */

@@ -88,7 +88,6 @@ function advice(path: readonly string[], spell: Spelling): string {
   const near = nearest(key, known);
   if (near !== undefined) return `; did you mean ${[...path.slice(0, -1), near].map(spell).join('.')}?`;
   const elsewhere = pathsTo(key);
-  if (key === 'compatibility') return '; it belongs to no group, so in a file it goes above the first [table]';
   if (elsewhere.length > 0) return `; did you mean ${elsewhere.map((to) => to.map(spell).join('.')).join(' or ')}?`;
   return `; known here: ${known.map(spell).join(', ')}`;
 }

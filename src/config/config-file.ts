@@ -3,6 +3,7 @@ import { FlotillaError, isDate, isRecord } from '../base/index.js';
 import { readTextSync } from '../system/index.js';
 import { camelCase, snakeCase } from './camel-case.js';
 import { findProblems } from './check-options.js';
+import { withoutCompatibility } from './compatibility.js';
 import { isPreset } from './merge-options.js';
 import { PRESET_NAMES, type PresetName } from './presets.js';
 import type { Options } from './schema/options.js';
@@ -30,7 +31,8 @@ const BEFORE_COMMENT = /^(?:[^#"']|"(?:[^"\\]|\\.)*"|'[^']*')*#/;
 /** Reads options from the text of a TOML file. `path` is the file name for error messages. */
 export function parseConfig(text: string, path: string): ConfigFile {
   const where = (keys: readonly string[]): string => `${path}:${lineOf(text, keys)}`;
-  const { preset, ...options } = camelKeys(parseToml(text, path), [], where);
+  const table = camelKeys(parseToml(text, path), [], where);
+  const { preset, ...options } = withoutCompatibility(table, `${path}: option compatibility`);
   if (preset !== undefined && (typeof preset !== 'string' || !isPreset(preset))) {
     const problem = `option preset is ${JSON.stringify(preset)}; allowed: ${PRESET_NAMES.join(', ')}`;
     throw new FlotillaError('OPTION_INVALID', `${where(['preset'])}: ${problem}`);

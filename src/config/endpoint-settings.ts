@@ -90,8 +90,7 @@ export function channelSettings(
     compression: messageCompression(compression, compression.requests),
     reconnect,
     silenceMs: rpc.silenceMs,
-    closeUnreadInput: rpc.closeUnreadInput ?? 'later',
-    ...queueSettings(settings),
+    loadShedding: rpc.loadShedding,
     // A connection is replaced before the other side, which has the same settings, closes it.
     connectionAgeMsMax: connectionAgeMsMax === 0 ? Number.POSITIVE_INFINITY : connectionAgeMsMax,
     connectionStreamsMax: LIMITS.connectionStreamsMax / 2,
@@ -105,16 +104,6 @@ export function channelSettings(
  */
 function unreadStreamsMaxOf({ connectionWindowBytes, streamWindowBytes }: TransportSettings): number {
   return Math.max(1, Math.floor(connectionWindowBytes / (4 * streamWindowBytes)));
-}
-
-/** What becomes of waiting calls in an overload, and of waiting messages after an abort. */
-export function queueSettings({ rpc }: Pick<Settings, 'rpc'>): QueueSettings {
-  return { loadShedding: rpc.loadShedding ?? true, discardOnAbort: rpc.discardOnAbort ?? true };
-}
-
-export interface QueueSettings {
-  readonly loadShedding: boolean;
-  readonly discardOnAbort: boolean;
 }
 
 /** Returns `undefined` if server streams count as calls: a lowered concurrency limit is meant for all work of the node. */

@@ -1,12 +1,4 @@
 export { optionWarnings } from './check-combinations.js';
-export {
-  COMPATIBILITY_VARIABLE,
-  DEFAULT_COMPATIBILITY,
-  logCompatibility,
-  RELEASE_DEFAULTS,
-  type ReleaseDefaults,
-  releaseDefaults,
-} from './compatibility.js';
 export { type ConfigFile, loadConfigFile, parseConfig } from './config-file.js';
 export { CONNECTIONS_PER_PEER } from './connection-limits.js';
 export {
@@ -14,8 +6,6 @@ export {
   channelSettings,
   classTimeoutsMs,
   endpointSettings,
-  type QueueSettings,
-  queueSettings,
   schedulerSettings,
 } from './endpoint-settings.js';
 export { mergeOptions } from './merge-options.js';
@@ -41,7 +31,6 @@ export type {
   BackoffSettings,
   BalancingSettings,
   ClientGroups,
-  Compatibility,
   Options,
   Settings,
   WorkerGroups,

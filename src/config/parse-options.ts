@@ -1,17 +1,15 @@
 import { checkContradictions } from './check-combinations.js';
 import { checkOptions } from './check-options.js';
-import { releaseDefaults, resolveCompatibility } from './compatibility.js';
 import { connectionLimits } from './connection-limits.js';
 import { endpointSettings, serverStreamsMaxOf } from './endpoint-settings.js';
-import { mergeOptions } from './merge-options.js';
 import { resolveCompression } from './schema/calls.js';
 import { resolveGossip } from './schema/gossip.js';
-import type { Compatibility, Options, ParsedOptions, Settings } from './schema/options.js';
+import type { Options, ParsedOptions, Settings } from './schema/options.js';
 import { resolveTransport, type TransportSettings } from './schema/transport.js';
 
 export type ClientSettings = Pick<
   Settings,
-  'compatibility' | 'transport' | 'network' | 'rpc' | 'retry' | 'reconnect' | 'balancing' | 'outlier' | 'compression'
+  'transport' | 'network' | 'rpc' | 'retry' | 'reconnect' | 'balancing' | 'outlier' | 'compression'
 >;
 /** Workers and directors also take the client options, for `context.client`. */
 export type WorkerSettings = ClientSettings & Pick<Settings, 'lease' | 'gossip'>;
@@ -25,12 +23,8 @@ export type DirectorSettings = Settings;
  * @throws FlotillaError `OPTION_INVALID`: `option rpc.lanes is 0; allowed: 1..64`
  */
 export function parseOptions(input: unknown = {}, memoryBytes = Number.POSITIVE_INFINITY): Settings {
-  const checked = checkOptions(input);
-  const compatibility = resolveCompatibility(checked.compatibility);
-  const { nodes: defaults } = releaseDefaults(compatibility);
-  const options = defaults === undefined ? (input as Options) : mergeOptions(undefined, defaults, input as Options);
-  const parsed = defaults === undefined ? checked : checkOptions(options);
-  const { transport, rpc } = options;
+  const parsed = checkOptions(input);
+  const { transport, rpc } = input as Options;
   const { connectionsMax, connectionsPerPeerMax } = connectionLimits(
     {
       connectionsMax: transport?.connectionsMax === undefined ? undefined : parsed.transport.connectionsMax,
@@ -40,7 +34,6 @@ export function parseOptions(input: unknown = {}, memoryBytes = Number.POSITIVE_
   );
   const settings: Settings = {
     ...parsed,
-    compatibility,
     transport: resolveTransport({ ...parsed.transport, connectionsMax }, sharedWindowBytes(parsed)),
     rpc: { ...parsed.rpc, connectionsPerPeerMax },
     compression: resolveCompression(parsed.compression),
@@ -57,15 +50,14 @@ function sharedWindowBytes({ transport, network }: ParsedOptions): number {
 }
 
 /** Checks the options of the group `transport`, such as `{ idleTimeoutMs: '1m' }`. Throws as {@link parseOptions}. */
-export function parseTransportOptions(input: unknown = {}, compatibility?: Compatibility): TransportSettings {
-  return parseOptions({ compatibility, transport: input }).transport;
+export function parseTransportOptions(input: unknown = {}): TransportSettings {
+  return parseOptions({ transport: input }).transport;
 }
 
 /** Checks all options and returns the groups that a `ClusterClient` uses. Throws as {@link parseOptions}. */
 export function parseClientOptions(input?: unknown): ClientSettings {
-  const { compatibility, transport, network, rpc, retry, reconnect, balancing, outlier, compression } =
-    parseOptions(input);
-  return { compatibility, transport, network, rpc, retry, reconnect, balancing, outlier, compression };
+  const { transport, network, rpc, retry, reconnect, balancing, outlier, compression } = parseOptions(input);
+  return { transport, network, rpc, retry, reconnect, balancing, outlier, compression };
 }
 
 /** Checks all options and returns the groups that a worker uses. Throws as {@link parseOptions}. */

@@ -8,6 +8,7 @@ import {
   rejectUnknownOptions,
   type SocketAddress,
 } from '../base/index.js';
+import { withoutCompatibility } from './compatibility.js';
 import { type Options, optionsSchema } from './schema/options.js';
 
 /** The names of a role's own options, which are not groups of `Options`. The compiler reports a missing one. */
@@ -19,7 +20,7 @@ export type OwnOptions<T extends Options> = Readonly<Record<Exclude<keyof T, key
  * @throws FlotillaError `OPTION_INVALID` when an option is neither a group nor one of the role's own options
  */
 export function optionGroups<T extends Options>(options: T, own: OwnOptions<T>): Options {
-  rejectUnknownOptions(options, [...Object.keys(own), ...GROUPS]);
+  rejectUnknownOptions(withoutCompatibility(options), [...Object.keys(own), ...GROUPS]);
   return definedOnly(Object.fromEntries(GROUPS.map((group) => [group, options[group]])) as Options);
 }
 
@@ -64,8 +65,7 @@ const HOUR_MS = 3_600_000;
 
 /**
  * Numeric options of a single role, such as `DirectorOptions.heartbeatMs`. They are given in code alongside the groups
- * of
- * `Options`, not in files.
+ * of `Options`, not in files.
  */
 export const ROLE_OPTIONS = {
   /** Directors and workers. 0 picks a free port. */

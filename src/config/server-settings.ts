@@ -1,4 +1,4 @@
-import { type MessageCompression, messageCompression, queueSettings, serverStreamsMaxOf } from './endpoint-settings.js';
+import { type MessageCompression, messageCompression, serverStreamsMaxOf } from './endpoint-settings.js';
 import { definedOnly } from './role-options.js';
 import type { Settings } from './schema/options.js';
 
@@ -18,10 +18,8 @@ export function serverLimits(settings: Pick<Settings, 'network' | 'rpc'>) {
     classStreamsMax: definedOnly({ control: control.streamsMax, data: data.streamsMax, bulk: bulk.streamsMax }),
     callsPerPeerMax: settings.rpc.callsPerPeerMax ?? Math.max(64, Math.floor(concurrentCallsMax / 4)),
     serverStreamsMax: serverStreamsMaxOf(settings),
-    slotOrder: settings.rpc.slotOrder ?? 'fair',
-    abandonHandlers: settings.rpc.abandonHandlers ?? true,
     ...definedOnly({ propagateHeaders: settings.rpc.propagateHeaders }),
-    ...queueSettings(settings),
+    loadShedding: settings.rpc.loadShedding,
     retryAfterMs: 100,
     helloTimeoutMs: 5_000,
   };

@@ -15,7 +15,6 @@ import type {
   BackupSettings,
   CompressionSettings,
   GossipSettings,
-  QueueSettings,
   RaftSettings,
 } from '../config/index.js';
 import {
@@ -124,7 +123,7 @@ export interface ClusterRuntimeDependencies {
   /** The option `rpc.queuedCallsMax`. */
   readonly queuedCallsMax: number;
   /** Applies to `director.metadata`. */
-  readonly queues?: QueueSettings | undefined;
+  readonly loadShedding?: boolean | undefined;
   /** The option `metadata.jobBytesMax`. */
   readonly jobBytesMax: number;
   /** When a worker that keeps failing gets no jobs. */
@@ -225,7 +224,7 @@ export class ClusterRuntime {
     this.guard = new RequestGuard({ machine, random, allSupport, limits: this.access.limits });
     const user = new CallingPeer(runtime.identity, ALLOW_ALL);
     const backend = new LocalBackend({ store: metadata, guard: this.guard, user, clock });
-    this.userMetadata = new Metadata({ backend, clock, random, logger, ...deps.queues });
+    this.userMetadata = new Metadata({ backend, clock, random, logger, loadShedding: deps.loadShedding });
     this.contact = new LeaderContact({ group, clock, graceMs: GRACE_ELECTIONS * raft.electionTimeoutMs });
     const others = () =>
       [...addresses.nodes()].flatMap((other) => (other === node ? [] : (addresses.get(other) ?? [])));

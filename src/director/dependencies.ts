@@ -6,8 +6,6 @@ import {
   directorCompression,
   type MetadataSettings,
   optionWarnings,
-  queueSettings,
-  releaseDefaults,
   serverLimits,
 } from '../config/index.js';
 import type { EtcdGatewayOptions, EtcdHost } from '../etcd/index.js';
@@ -66,7 +64,6 @@ export async function directorDependencies(
   const peers = await peersOf(given, runtime.endpoint.address);
   for (const mistake of optionWarnings(settings)) runtime.logger.warn({}, mistake);
   const address = advertised(given.advertise, peers?.get(runtime.identity.id), runtime);
-  const { developmentClusters } = releaseDefaults(settings.compatibility);
   return {
     runtime,
     storage,
@@ -92,9 +89,9 @@ export async function directorDependencies(
     jobBytesMax: jobBytesMax(settings.metadata),
     outlier: settings.outlier,
     queuedCallsMax: settings.rpc.queuedCallsMax,
-    queues: queueSettings(settings),
+    loadShedding: settings.rpc.loadShedding,
     operators: given.operators,
-    workersMayCall: given.workersMayCall && developmentClusters?.workersMayCall !== false,
+    workersMayCall: given.workersMayCall,
     audit: given.audit,
     etcd:
       given.etcd === undefined

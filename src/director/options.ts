@@ -80,7 +80,7 @@ export interface DirectorOptions extends Options {
    * `client.admin.setAccess` takes precedence. Default: `operator`.
    */
   readonly operators?: readonly string[] | undefined;
-  /** For development clusters: the default rule for workers is `call:*`, unless `compatibility` withholds it. @internal */
+  /** For development clusters: the default rule for workers is `call:*`. @internal */
   readonly workersMayCall?: boolean | undefined;
   /**
    * Heartbeat interval for clients with open watches, in milliseconds. Default 1,000. All watches on a connection share

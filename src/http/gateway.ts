@@ -27,7 +27,7 @@ export type FetchHandler = (request: Request) => Promise<Response>;
  * @throws FlotillaError `OPTION_INVALID`
  */
 export function createGateway(client: ClusterClient, options: GatewayOptions): FetchHandler {
-  const settings = readSettings(options, client?.releaseDefaults?.gateway);
+  const settings = readSettings(options);
   const exposure = new Exposure(client, settings.services);
   const jobs = new JobRoutes(client, exposure, settings.jobs);
   const serve: FetchHandler = async (request) => {

@@ -41,11 +41,6 @@ export interface GatewayOptions {
   readonly messageBytesMax?: Size | undefined;
   /** Maximum size of the body that feeds a client stream, or of a file that the browser client sends. Default 64 MiB. */
   readonly uploadBytesMax?: Size | undefined;
-  /**
-   * Rejects requests with an integer that would be rounded, an impossible date, or a key with two different values. With `false`,
-   * they are read as `JSON.parse` and `Date` read them. Default `true`.
-   */
-  readonly strictJson?: boolean | undefined;
   /** The longest silence on a stream of events or of the browser client. Keep it below the proxy's timeout. Default 15 s. */
   readonly keepAliveMs?: Duration | undefined;
   /**
@@ -65,7 +60,7 @@ type User = string | null | undefined;
 export type GatewaySettings = ReturnType<typeof readSettings>;
 
 /** @throws FlotillaError `OPTION_INVALID` */
-export function readSettings(given: GatewayOptions, defaults: Pick<GatewayOptions, 'strictJson'> = {}) {
+export function readSettings(given: GatewayOptions) {
   // The gateway would be open to everybody if a misspelt `authenticate` were ignored.
   const options = READER.readStrictly(given);
   return {
@@ -80,7 +75,6 @@ export function readSettings(given: GatewayOptions, defaults: Pick<GatewayOption
     responseHeaders: options.responseHeaders ?? [],
     messageBytesMax: Number(options.messageBytesMax ?? 2 ** 20),
     uploadBytesMax: Number(options.uploadBytesMax ?? 64 * 2 ** 20),
-    strictJson: options.strictJson ?? defaults.strictJson ?? true,
     keepAliveMs: Number(options.keepAliveMs ?? 15_000),
     stallTimeoutMs: Number(options.stallTimeoutMs ?? 60_000),
     drainSignal: options.drainSignal,
@@ -135,7 +129,6 @@ const RULES = {
   responseHeaders: HEADER_NAMES,
   messageBytesMax: SIZE,
   uploadBytesMax: SIZE,
-  strictJson: OPTION.flag,
   keepAliveMs: DURATION,
   stallTimeoutMs: DURATION,
   drainSignal: OPTION.signal,

@@ -84,7 +84,7 @@ export async function readInput(exchange: HttpExchange, format: Format): Promise
     if (format === 'json') {
       const chunks: Uint8Array[] = [];
       for await (const chunk of readUpToLimit(exchange, settings.messageBytesMax, 'message')) chunks.push(chunk);
-      return parseRequestJson(decodeText(Buffer.concat(chunks)) || '{}', settings.strictJson);
+      return parseRequestJson(decodeText(Buffer.concat(chunks)) || '{}');
     }
     const messages: unknown[] = [];
     for await (const message of decodeEnvelopes(wholeEnvelopes(exchange.body(), settings), settings)) {
@@ -118,8 +118,8 @@ export function queryInput({ search, searchParams }: URL, parameter: string, set
   // `URLSearchParams` replaces invalid bytes.
   const isReplaced = text.includes('\ufffd') && !/%ef%bf%bd/i.test(search);
   try {
-    if (isReplaced && settings.strictJson) throw new TypeError('the query is not valid UTF-8');
-    return parseRequestJson(text, settings.strictJson);
+    if (isReplaced) throw new TypeError('the query is not valid UTF-8');
+    return parseRequestJson(text);
   } catch (error) {
     throw undecodable(error, 'the request');
   }
@@ -150,13 +150,13 @@ function wholeEnvelopes(chunks: AsyncIterable<Uint8Array>, settings: GatewaySett
 
 async function* decodeEnvelopes(
   envelopes: AsyncIterable<ConnectEnvelope>,
-  settings: GatewaySettings,
+  _settings: GatewaySettings,
 ): AsyncGenerator<unknown> {
   let number = 1;
   try {
     for await (const { flags, text } of envelopes) {
       if (flags !== 0) throw new TypeError(`its envelope has the flags ${flags} instead of 0`);
-      yield parseRequestJson(text, settings.strictJson);
+      yield parseRequestJson(text);
       number += 1;
     }
   } catch (error) {
@@ -173,7 +173,7 @@ async function* lines(chunks: AsyncIterable<Uint8Array>, settings: GatewaySettin
       const text = decodeText(Buffer.concat(parts)).trim();
       parts = [];
       bytes = 0;
-      return text === '' ? [] : [parseRequestJson(text, settings.strictJson)];
+      return text === '' ? [] : [parseRequestJson(text)];
     } catch (error) {
       throw undecodable(error, `line ${number}`);
     }

@@ -1,16 +1,16 @@
 import { fromJsonForm, invalidAt, type Path } from './browser/json-form.js';
 
 /**
- * Parses a message that any program may have written. Fractions and times get JavaScript's precision.
+ * Parses a message that any program may have written. Fractions and times get JavaScript's precision. Rounded integers,
+ * impossible dates, and keys with two different values are rejected.
  *
- * @param isStrict whether to reject rounded integers, impossible dates, and keys with two different values
  * @throws SyntaxError, TypeError
  */
-export function parseRequestJson(source: Uint8Array | string, isStrict = true): unknown {
+export function parseRequestJson(source: Uint8Array | string): unknown {
   const text = typeof source === 'string' ? source : decodeText(source);
   const json: unknown = JSON.parse(text);
-  const message = fromJsonForm(json, isStrict);
-  if (isStrict) rejectLosses(text);
+  const message = fromJsonForm(json);
+  rejectLosses(text);
   return message;
 }
 

@@ -62,7 +62,7 @@ export function jobs(client: JobCaller): Jobs {
   const known = BY_CLIENT.get(client);
   if (known !== undefined) return known;
   const directors = directorsOf(client);
-  const shared = { client, directors, updates: new JobUpdates(directors), conflicts: new IdConflicts(client) };
+  const shared = { directors, updates: new JobUpdates(directors), conflicts: new IdConflicts(client) };
   const own: Jobs = {
     service: <M extends Methods>(service: Service<M>) => {
       const methods = Object.keys(service.methods).map((name) => [
@@ -149,13 +149,12 @@ export interface JobItem<In> extends JobOptions {
 
 /** What the job methods of one client share. */
 interface SharedByMethods {
-  readonly client: JobCaller & { readonly releaseDefaults?: { readonly jobs?: Pick<SubmitOptions, 'matchBy'> } };
   readonly directors: JobServiceClient;
   readonly updates: JobUpdates;
   readonly conflicts: IdConflicts;
 }
 
-function jobMethod(ref: MethodRef, { client, directors, updates, conflicts }: SharedByMethods): JobMethod {
+function jobMethod(ref: MethodRef, { directors, updates, conflicts }: SharedByMethods): JobMethod {
   const { name: method, definition } = ref;
   const names = new JobNames(ref, directors);
   const get = (id: string): Job => {
@@ -194,7 +193,7 @@ function jobMethod(ref: MethodRef, { client, directors, updates, conflicts }: Sh
       requestId,
       parent: parentRefOf(parent),
       withStamps: parent !== undefined,
-      matchBy: parent && (matchBy ?? client.releaseDefaults?.jobs?.matchBy),
+      matchBy: parent && matchBy,
     };
     // Only the id of a job tells the leader that it has applied a transaction already.
     const idempotent = all.length === 0 && transaction !== undefined ? false : undefined;

@@ -19,7 +19,6 @@ import {
   bufferBytesMax,
   channelSettings,
   endpointSettings,
-  logCompatibility,
   type Settings,
   schedulerSettings,
 } from '../config/index.js';
@@ -102,7 +101,7 @@ export interface NodeOptions {
   /** The options `http` and `etcd`, whose TCP ports the transport leaves free. */
   readonly otherListeners?: readonly (string | { readonly listen: string } | undefined)[];
   readonly tls: TlsOptions;
-  readonly settings: Pick<Settings, 'compatibility' | 'transport' | 'network'>;
+  readonly settings: Pick<Settings, 'transport' | 'network'>;
   /** The fraction of the buffer memory that the sockets may use. Default 1. */
   readonly bufferShare?: number;
   /** Where TLS sessions are kept for resumption: `memory` (also the default), the path of a file, or a store. */
@@ -124,7 +123,6 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
   // The certificate names the node, and is read later.
   let id = options.id ?? '';
   const logger = guardedLogger(options.logger ?? standardLogger({ who: () => `${options.role} ${id}`.trimEnd() }));
-  logCompatibility(settings, logger);
   const transport = endpointSettings(settings);
   const scheduling = schedulerSettings(settings);
   const { sessions, flushSessions } = openSessions(options.sessions, logger);

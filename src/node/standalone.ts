@@ -6,14 +6,11 @@ import { FlotillaError, OPTION, OptionReader, type PeerIdentity, parseSize, SIZE
 import {
   bufferBytesMax,
   CONNECTIONS_PER_PEER,
-  type Compatibility,
   channelSettings,
-  DEFAULT_COMPATIBILITY,
   definedOnly,
   parseOptions,
   parseTransportOptions,
   replyCompression,
-  type Settings,
   schedulerSettings,
   serverLimits,
 } from '../config/index.js';
@@ -96,19 +93,8 @@ export class ClassScheduler extends TrafficClassScheduler {
 export interface ChannelOptions
   extends Pick<
     CompleteChannelOptions,
-    | 'endpoint'
-    | 'target'
-    | 'identity'
-    | 'clock'
-    | 'random'
-    | 'logger'
-    | 'interceptors'
-    | 'loadShedding'
-    | 'discardOnAbort'
-    | 'closeUnreadInput'
+    'endpoint' | 'target' | 'identity' | 'clock' | 'random' | 'logger' | 'interceptors' | 'loadShedding'
   > {
-  /** Selects the defaults of an earlier release. Default: `FLOTILLA_COMPATIBILITY`. */
-  readonly compatibility?: Compatibility | undefined;
   /** A second endpoint for bulk traffic. Without it, bulk streams share the connection at the lowest priority. */
   readonly bulkEndpoint?: (StreamEndpoint & Partial<Pick<Endpoint, 'datagrams'>>) | undefined;
   /** Default timeout of unary and client-streaming calls, in milliseconds; 0 for none. */
@@ -140,8 +126,6 @@ export class RpcChannel extends CompleteRpcChannel {
 }
 
 export interface ServerOptions extends Omit<CompleteServerOptions, 'limits' | 'compression'> {
-  /** Selects the defaults of an earlier release. Default: `FLOTILLA_COMPATIBILITY`. */
-  readonly compatibility?: Compatibility | undefined;
   readonly limits?: Partial<ServerLimits> | undefined;
   /** Compression of replies. Default: none. */
   readonly compression?: Partial<CompressionPolicy> | undefined;
@@ -153,7 +137,7 @@ export interface ServerOptions extends Omit<CompleteServerOptions, 'limits' | 'c
 export class RpcServer extends CompleteRpcServer {
   /** @throws FlotillaError `SERVICE_INVALID` when two services define the same method */
   constructor(options: ServerOptions) {
-    const defaults = serverLimits(defaultSettings(options.compatibility));
+    const defaults = serverLimits(SETTINGS);
     // A standalone server does not know the `connectionsMax` of its endpoints, so it takes the smallest default.
     const limits = { ...defaults, connectionsPerPeerMax: CONNECTIONS_PER_PEER.min, ...options.limits };
     super({ ...options, limits, compression: compressionPolicy(REPLIES, options.compression) });
@@ -181,20 +165,17 @@ function schedulerOptions(given: Partial<SchedulerOptions>): SchedulerOptions {
 function channelOptions(options: ChannelOptions): CompleteChannelOptions {
   const given = CHANNEL_OPTIONS.read(options);
   const { timeoutMs } = given;
-  const { rpc } = defaultSettings(options.compatibility);
   const timeouts = timeoutMs === undefined ? CHANNEL.classTimeoutsMs : sameForAll(timeoutMs);
   const { attemptsMax, backoff, budget } = SETTINGS.retry;
   return {
     ...given,
-    loadShedding: given.loadShedding ?? rpc.loadShedding,
-    discardOnAbort: given.discardOnAbort ?? rpc.discardOnAbort,
-    closeUnreadInput: given.closeUnreadInput ?? rpc.closeUnreadInput,
+    loadShedding: given.loadShedding ?? CHANNEL.loadShedding,
     // An endpoint without a kernel socket, such as an in-memory one, uses host names that DNS cannot resolve.
     resolve: given.endpoint.segmentation === undefined ? undefined : resolveHost,
     classTimeoutsMs: { ...timeouts, ...definedOnly(CLASS_TIMEOUTS.read(given.classTimeoutsMs)) },
     messageBytesMax: given.messageBytesMax ?? CHANNEL.messageBytesMax,
     compression: compressionPolicy(CHANNEL.compression, given.compression),
-    lanes: given.lanes ?? rpc.lanes,
+    lanes: given.lanes ?? CHANNEL.lanes,
     reconnect: given.reconnect ?? CHANNEL.reconnect,
     silenceMs: given.silenceMs ?? CHANNEL.silenceMs,
     retry: { attemptsMax, backoff, budget: new RetryBudget(budget), ...given.retry },
@@ -202,11 +183,6 @@ function channelOptions(options: ChannelOptions): CompleteChannelOptions {
     connectionStreamsMax: given.connectionStreamsMax ?? CHANNEL.connectionStreamsMax,
     unreadStreamsMax: CHANNEL.unreadStreamsMax,
   };
-}
-
-/** The environment variables for the protocol and the engine are left to the endpoints. */
-function defaultSettings(compatibility: Compatibility | undefined): Settings {
-  return parseOptions({ compatibility, transport: { protocol: 'auto', engine: 'auto' } });
 }
 
 function sameForAll(timeoutMs: number): Record<TrafficClass, number> {
@@ -233,8 +209,8 @@ const CLASS_TIMEOUTS = new OptionReader('OPTION_INVALID', {
   data: OPTION.duration,
   bulk: OPTION.duration,
 });
-// Naming the release keeps an invalid environment variable from failing the import.
-const SETTINGS = defaultSettings(DEFAULT_COMPATIBILITY);
+/** The environment variables for the protocol and the engine are left to the endpoints. */
+const SETTINGS = parseOptions({ transport: { protocol: 'auto', engine: 'auto' } });
 const BUFFERS = new BufferBudget(bufferBytesMax(SETTINGS, systemMemoryBytes()));
 const SCHEDULING = schedulerSettings(SETTINGS);
 const CHANNEL = channelSettings(SETTINGS);

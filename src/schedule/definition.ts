@@ -1,6 +1,5 @@
 import { type Duration, FlotillaError, messageOf, OPTION, OptionReader, oneOf, parseDuration } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
-import { releaseDefaults } from '../config/index.js';
 import { ambiguityOf } from './cron-dialects.js';
 import type { OccurrencePolicy } from './plan.js';
 import { cronTimetable, intervalTimetable, type Timetable } from './timetable.js';
@@ -11,11 +10,6 @@ export interface ScheduleOptions {
   readonly every?: Duration | undefined;
   /** A cron expression of five fields, or of six with the seconds first. */
   readonly cron?: string | undefined;
-  /**
-   * Rejects a six-field expression that Amazon EventBridge would read differently, such as `0 12 * * ? *`. With false, its first
-   * field gives the seconds. Default true.
-   */
-  readonly strictCron?: boolean | undefined;
   /** The IANA time zone of `cron`. Default UTC, because workers may differ in their local time. */
   readonly timeZone?: string | undefined;
   /**
@@ -95,11 +89,8 @@ export function checkSchedule(name: string, options: ScheduleOptions, handler: J
   }
 }
 
-function timetableOf({ every, cron, timeZone, strictCron }: ScheduleOptions): Timetable {
-  if (cron !== undefined && every === undefined) {
-    // The expression is checked before any worker has the schedule, so only the environment can select a release.
-    return cronTimetable(cron.trim(), timeZone ?? 'UTC', strictCron ?? releaseDefaults().schedules?.strictCron);
-  }
+function timetableOf({ every, cron, timeZone }: ScheduleOptions): Timetable {
+  if (cron !== undefined && every === undefined) return cronTimetable(cron.trim(), timeZone ?? 'UTC');
   if (every === undefined || cron !== undefined) throw new Error('give either every or cron');
   if (timeZone !== undefined) throw new Error('timeZone applies only to cron');
   return intervalTimetable(within('every', every, 100, 366 * DAY_MS));
@@ -117,7 +108,6 @@ const DAY_MS = 86_400_000;
 const OPTIONS = new OptionReader('OPTION_INVALID', {
   every: OPTION.duration,
   cron: OPTION.key,
-  strictCron: OPTION.flag,
   timeZone: OPTION.key,
   missed: oneOf('latest', 'all', 'skip'),
   graceMs: OPTION.duration,

@@ -15,7 +15,7 @@ export interface RunResult {
  */
 export async function execute(
   { name, handler, timeoutMs, timetable, abandonRuns }: ScheduleDefinition,
-  { clock, logger, releaseDefaults }: WorkerHost,
+  { clock, logger }: WorkerHost,
   context: JobContext,
   isInterrupted: () => boolean,
 ): Promise<RunResult> {
@@ -31,8 +31,7 @@ export async function execute(
     if (!Number.isFinite(timeoutMs)) await work;
     else if (!(await waitAtMost(clock, timeoutMs, work))) {
       timeout.abort(RpcError.of('DEADLINE', `the run took more than ${timeoutMs} ms`));
-      const mayAbandon = abandonRuns ?? releaseDefaults?.schedules?.abandonRuns ?? true;
-      if (!mayAbandon) await work;
+      if (abandonRuns === false) await work;
       else if (!(await waitAtMost(clock, CLEANUP_MS, work))) {
         logger.warn({ ...fields, timeoutMs }, MAY_OVERLAP);
         const logEnd = (): void => logger.warn(fields, 'an abandoned run of a schedule has ended');

@@ -29,14 +29,13 @@ export function intervalTimetable(intervalMs: number): Timetable {
 }
 
 /** @throws Error if the expression or the time zone is invalid, or the expression matches no date */
-export function cronTimetable(expression: string, timeZone: string, isStrict = true): Timetable {
+export function cronTimetable(expression: string, timeZone: string): Timetable {
   try {
     new Intl.DateTimeFormat('en', { timeZone }).format(0);
   } catch {
     throw new Error(`timeZone must be an IANA name such as Europe/Berlin, not ${JSON.stringify(timeZone)}`);
   }
-  // Here `?` means the same as `*`, and only `?` makes a valid expression look like one of EventBridge.
-  rejectOtherDialects(isStrict ? expression : expression.replaceAll('?', '*'));
+  rejectOtherDialects(expression);
   // With `no-wildcard`, "30 2,14 * * *" runs twice every day, even when daylight saving time skips or repeats 02:30.
   const cron = new Cron(expression, { timezone: timeZone, mode: '5-or-6-parts', fixedTimeRule: 'no-wildcard' });
   const next = (afterMs: number): number | undefined => cron.nextRun(new Date(afterMs))?.getTime();

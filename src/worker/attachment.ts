@@ -1,6 +1,5 @@
 import type { Clock, Logger, NodeId, Random } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
-import type { ReleaseDefaults } from '../config/index.js';
 import type { Metric } from '../observability/index.js';
 import type { Implementation, MethodRef } from '../rpc/index.js';
 
@@ -13,7 +12,7 @@ export interface AttachedImplementation extends Implementation {
 }
 
 /** What a worker offers its attachments. */
-export interface WorkerHost extends ServiceDefaults {
+export interface WorkerHost {
   readonly id: NodeId;
   /** Different for each start of a worker. */
   readonly instance: string;
@@ -26,20 +25,14 @@ export interface WorkerHost extends ServiceDefaults {
    * @throws RpcError `CONNECT_FAILED` when no director answers within 10 s
    */
   client(): Promise<ClusterClient>;
+  /** The option `rpc.loadShedding`. @internal */
+  readonly loadShedding?: boolean | undefined;
   /** How long the worker may pause before directors or clients treat it as failed. @internal */
   readonly toleratedPauseMs?: number;
   /** Why the worker takes no new work; `undefined` while it is ready. @internal */
   unready?(): string | undefined;
   /** Calls the `internalService` of a registered worker. @internal */
   askWorker?(instance: string, method: MethodRef, input: unknown, timeoutMs: number): Promise<unknown>;
-}
-
-/** The settings of a worker that apply to its pools, actors and schedules. */
-export interface ServiceDefaults {
-  /** The option `rpc.loadShedding`. @internal */
-  readonly loadShedding?: boolean | undefined;
-  /** What the option `compatibility` selects. @internal */
-  readonly releaseDefaults?: ReleaseDefaults;
 }
 
 /** The part of an {@link AttachedImplementation} that runs on one worker. */

@@ -1,14 +1,7 @@
 import { AccessControl, AccessFollower } from '../access/index.js';
 import { formatAddress, type NodeId, pause, RpcError, type SocketAddress } from '../base/index.js';
 import { type ClusterClient, type DrainOptions, drainTimeoutMs, NodeClient } from '../client/index.js';
-import {
-  definedOnly,
-  releaseDefaults,
-  replyCompression,
-  requireFactory,
-  serverLimits,
-  type WorkerSettings,
-} from '../config/index.js';
+import { definedOnly, replyCompression, requireFactory, serverLimits } from '../config/index.js';
 import { type GossipNode, GossipService, gossipMetrics, pathsOf } from '../gossip/index.js';
 import {
   AuditLog,
@@ -51,7 +44,7 @@ import {
 } from '../rpc/index.js';
 import { type StartHandlerWatch, watchHandlers } from '../system/index.js';
 import type { EndpointCounters } from '../transport/index.js';
-import type { ServiceDefaults, WorkerHost } from './attachment.js';
+import type { WorkerHost } from './attachment.js';
 import { Attachments } from './attachments.js';
 import { drainOnSignal } from './drain-on-signal.js';
 import { WorkerGossip } from './gossip.js';
@@ -194,7 +187,7 @@ export class Worker implements AsyncDisposable {
     let worker: Worker | undefined;
     let readiness: ReadinessMonitor | undefined;
     const causes = new UnreadyCauses();
-    const pools = new HandlerPools(runtime, causes, serviceDefaults(checked.settings));
+    const pools = new HandlerPools(runtime, causes, checked.settings.rpc.loadShedding);
     try {
       probes.loading = () => pools.loading() ?? causes.reason;
       probes.notLive = () => pools.stuck();
@@ -490,7 +483,7 @@ export class Worker implements AsyncDisposable {
       random,
       logger,
       client: () => this.client(),
-      ...serviceDefaults(settings),
+      loadShedding: settings.rpc.loadShedding,
       unready: () => this.unready,
       toleratedPauseMs: Math.min(settings.lease.ttlMs, settings.rpc.silenceMs),
       askWorker: async (instance, method, input, timeoutMs) => {
@@ -607,10 +600,6 @@ interface Assembly {
   readonly watch?: StartHandlerWatch;
   /** Default: the worker starts the health checks, and is unready until they have passed. */
   readonly readiness?: ReadinessMonitor;
-}
-
-function serviceDefaults(settings: WorkerSettings): ServiceDefaults {
-  return { loadShedding: settings.rpc.loadShedding, releaseDefaults: releaseDefaults(settings.compatibility) };
 }
 
 /** Returns the methods of a service for the registration. Services of the framework itself are not registered. */

@@ -20,13 +20,7 @@ import { addLocation } from '../../worker/index.js';
 import { withClient } from '../connect-client.js';
 import { CommandFailure, EXIT_OK, type Finish, UsageError } from '../failure.js';
 import { httpAddress } from '../input/flags.js';
-import {
-  addConnect,
-  type ConnectFlags,
-  drainTimeoutFlag,
-  exportCompatibility,
-  optionsOf,
-} from '../input/shared-options.js';
+import { addConnect, type ConnectFlags, drainTimeoutFlag } from '../input/shared-options.js';
 import { print, printJson } from '../output/print.js';
 import { createLogger } from '../serving/logging.js';
 import { readyLine } from '../serving/ready-line.js';
@@ -69,7 +63,6 @@ async function runGateway(names: readonly string[], flags: GatewayFlags): Promis
     throw new UsageError("name what to expose, such as text.count or 'text.*', or give --options FILE");
   }
   const { createGateway, SERVER_OPTIONS, toNodeListener } = await import('../../http/index.js');
-  exportCompatibility(optionsOf(flags));
   // Other commands default to the operator certificate, which has more permissions than a public server should hold.
   const id = flags.as ?? 'gateway';
   const logger = createLogger({ level: flags.logLevel, base: { role: 'gateway', id } });

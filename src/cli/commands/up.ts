@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import { type Command, Option } from 'commander';
 import { formatAddress, messageOf, parseAddress } from '../../base/index.js';
 import { initCertificates } from '../../certs/index.js';
-import { releaseDefaults } from '../../config/index.js';
 import { grantCommand, grantToWorkers, requiredPermissions } from '../../worker/index.js';
 import { withAdmin } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK, EXIT_USAGE, errorLine, type Finish, UsageError } from '../failure.js';
@@ -13,7 +12,6 @@ import {
   addServing,
   type DashboardFlags,
   directorHttpOption,
-  exportCompatibility,
   HTTP_ACTION_TOKEN_HELP,
   HTTP_TOKEN_HELP,
   httpMetadata,
@@ -98,7 +96,7 @@ async function runUp(flags: UpFlags): Promise<number> {
   const watcher = flags.watch ? new SourceWatcher(modules) : undefined;
   serveWithoutReader();
   // Mistakes in the options or the service file are reported here once, instead of by every process.
-  exportCompatibility(optionsOf(flags));
+  optionsOf(flags);
   directorHttpOption(flags);
   const permissions = await currentPermissions(flags, watcher);
   const debugPorts = flags.inspect === undefined ? undefined : await DebugPorts.open(flags.inspect, workerIds(flags));
@@ -167,8 +165,7 @@ async function currentPermissions(flags: UpFlags, watcher: SourceWatcher | undef
     return requiredPermissions(await loadServices(flags));
   }
   const { required } = await askRules(flags, onFiles);
-  const mayCallAll = releaseDefaults(optionsOf(flags).compatibility).developmentClusters?.workersMayCall ?? true;
-  return mayCallAll ? required.filter((right) => !right.startsWith('call:')) : required;
+  return required.filter((right) => !right.startsWith('call:'));
 }
 
 /** @throws UsageError when the directors would need ports above 65535 */

@@ -9,7 +9,6 @@ import { address, addressList, httpAddress, reachableAddress, workerIdentifier }
 import { addServiceFlags, type ServiceFlags } from '../input/service-flags.js';
 import {
   addServingNode,
-  exportCompatibility,
   HTTP_HELP,
   HTTP_TOKEN_HELP,
   type HttpFlags,
@@ -66,7 +65,6 @@ async function runWorker(flags: WorkerFlags): Promise<number> {
   const chosen = flags.id ?? idFor(listen);
   const id = chosen.replace(/-\*$/, () => `-${randomBytes(4).toString('hex')}`);
   const options = servingOptionsOf(flags);
-  exportCompatibility(options);
   const logger = createLogger({ level: flags.logLevel, base: { role: 'worker', id } });
   const http = httpOption(flags);
   // Loading a service can take arbitrarily long. Signals still have their default effect here, but the parent uses IPC.

@@ -33,4 +33,4 @@ function variableProblem(name: string, flags: readonly string[]): string | undef
   return flags.includes(flag) ? `the environment variable ${name} is ignored; use --${flag}` : undefined;
 }
 
-const VARIABLES = ['CONNECT', 'CONNECT_TIMEOUT', 'LOG', 'BACKUP', 'ENGINE', 'PROTOCOL', 'ADDON_DIR', 'COMPATIBILITY'];
+const VARIABLES = ['CONNECT', 'CONNECT_TIMEOUT', 'LOG', 'BACKUP', 'ENGINE', 'PROTOCOL', 'ADDON_DIR'];

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
 import { readDenyList } from '../../certs/index.js';
-import { COMPATIBILITY_VARIABLE, loadConfigFile, mergeOptions, type Options } from '../../config/index.js';
+import { loadConfigFile, mergeOptions, type Options } from '../../config/index.js';
 import { levelOfEnvironment, readTextSync } from '../../system/index.js';
 import { UsageError } from '../failure.js';
 import { LOG_LEVELS } from '../serving/logging.js';
@@ -152,14 +152,6 @@ export function optionsOf({ config }: NodeFlags): Options {
   if (config === undefined) return {};
   const { preset, options } = loadConfigFile(config);
   return mergeOptions(preset, options);
-}
-
-/**
- * Applies the `compatibility` of the `--config` file to the whole process and its pools. Call it before loading a module of the
- * application, which may define schedules or create clients.
- */
-export function exportCompatibility({ compatibility }: Options): void {
-  if (compatibility !== undefined) process.env[COMPATIBILITY_VARIABLE] = compatibility;
 }
 
 /**

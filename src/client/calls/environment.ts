@@ -1,5 +1,5 @@
 import type { Clock, NodeId, Quota, Random, RpcError } from '../../base/index.js';
-import type { BackoffOptions, ChannelOptions, MethodCalls, RetryBudget } from '../../rpc/index.js';
+import type { BackoffOptions, MethodCalls, RetryBudget } from '../../rpc/index.js';
 import type { TrafficClass } from '../../transport/index.js';
 import type { Router } from '../balancing/router.js';
 import type { ClientReporter } from '../client-reporter.js';
@@ -32,8 +32,6 @@ export interface CallEnvironment {
   readonly backoff: BackoffOptions;
   /** The option `retry.waitForReconnect`. Default true. */
   readonly waitForReconnect?: boolean | undefined;
-  /** The option `rpc.closeUnreadInput`. */
-  readonly closeUnreadInput?: ChannelOptions['closeUnreadInput'];
   /** The option `rpc.loadShedding`. Default true. */
   readonly loadShedding?: boolean | undefined;
   readonly counters: CallCounters;

@@ -52,41 +52,11 @@ export const rpcSchema = v.strictObject({
       },
     ),
   ),
-  slotOrder: v.optional(
-    choice(['fair', 'priority'], {
-      what: 'Which queued call gets a free slot of a worker. `fair` gives certificates equal shares. `priority` applies priority and arrival order across certificates, so one client can starve the others.',
-      defaultText: 'fair',
-    }),
-  ),
   loadShedding: v.optional(
     flag({
       what: "Whether the node's queues shed calls in an overload. With `false`, calls wait in order until their deadline. A method's own `loadShedding` overrides it.",
-      defaultText: 'true',
     }),
-  ),
-  discardOnAbort: v.optional(
-    flag({
-      what: 'Whether aborting a stream or a watch discards the messages that this node has received but not read. With `false`, the reader gets them first.',
-      defaultText: 'true',
-    }),
-  ),
-  closeUnreadInput: v.optional(
-    choice(['later', 'immediately', 'never'], {
-      what: 'When the input stream of a call that has failed before reading it is closed. `later` first waits at least 15 s for a retry. With `never`, your code must close it.',
-      defaultText: 'later',
-    }),
-  ),
-  abandonHandlers: v.optional(
-    flag({
-      what: 'Whether the handler of a stream or job is abandoned if it still runs 5 s after its signal was aborted. With `false`, it keeps its slots until it returns, and a drain waits for it.',
-      defaultText: 'true',
-    }),
-  ),
-  alwaysReserveSlots: v.optional(
-    flag({
-      what: "Whether every queued call reserves its slot before it is sent, which costs a round trip. With `false`, a call that follows a short one within 5 ms skips that, and can fail if the worker has crashed in between. A worker's own client always reserves.",
-      defaultText: 'false',
-    }),
+    true,
   ),
   queuedCallsMax: v.optional(
     integer(

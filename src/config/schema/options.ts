@@ -11,25 +11,13 @@ import {
   retrySchema,
   rpcSchema,
 } from './calls.js';
-import { choice } from './field.js';
 import { type GossipSettings, gossipSchema } from './gossip.js';
 import { metadataSchema } from './metadata.js';
 import { networkSchema } from './network.js';
 import { raftSchema } from './raft.js';
 import { type TransportSettings, transportSchema } from './transport.js';
 
-export const COMPATIBILITIES = ['0.3', '0.4', '0.5', '0.6'] as const;
-
-/** A release whose defaults a program can select. */
-export type Compatibility = (typeof COMPATIBILITIES)[number];
-
 export const optionsSchema = v.strictObject({
-  compatibility: v.optional(
-    choice(COMPATIBILITIES, {
-      what: 'Selects the defaults of an earlier release, also for the actors, pools and schedules of a worker and the jobs and gateway of a client.',
-      defaultText: '0.6, or `FLOTILLA_COMPATIBILITY` if set',
-    }),
-  ),
   transport: v.optional(transportSchema, {}),
   network: v.optional(networkSchema, {}),
   rpc: v.optional(rpcSchema, {}),
@@ -61,18 +49,10 @@ export type BackoffSettings = Settings['reconnect'];
 export type BalancingSettings = Settings['balancing'];
 
 /** The groups that a worker accepts in code. */
-export interface WorkerGroups extends Omit<Options, 'raft' | 'metadata' | 'backup'> {
-  /** @deprecated Only directors read this group. It is validated and has no effect. */
-  raft?: Options['raft'];
-}
+export type WorkerGroups = Omit<Options, 'raft' | 'metadata' | 'backup'>;
 
 /** The groups that a `ClusterClient` accepts in code. */
-export interface ClientGroups extends Omit<WorkerGroups, 'lease' | 'gossip'> {
-  /** @deprecated Only directors and workers read this group. It is validated and has no effect. */
-  lease?: Options['lease'];
-  /** @deprecated Only directors and workers read this group. It is validated and has no effect. */
-  gossip?: Options['gossip'];
-}
+export type ClientGroups = Omit<WorkerGroups, 'lease' | 'gossip'>;
 
 /** The part of a valibot object schema that is needed to visit all options. */
 export interface GroupSchema {

@@ -48,20 +48,19 @@ export function toJsonForm(value: unknown, depth = 0): unknown {
 export type Path = (string | number)[];
 
 /**
- * @param isStrict if false, `Date` may complete or move a day, and the last value of a repeated `$map` key applies
  * @throws TypeError that names the path of an invalid value
  */
-export function fromJsonForm(json: unknown, isStrict = true): unknown {
+export function fromJsonForm(json: unknown): unknown {
   const path: Path = [];
   const convert: Convert = (item, key) => {
     checkDepth(path.length);
     path.push(key);
-    const value = fromJsonValue(item, convert, isStrict);
+    const value = fromJsonValue(item, convert);
     path.pop();
     return value;
   };
   try {
-    return fromJsonValue(json, convert, isStrict);
+    return fromJsonValue(json, convert);
   } catch (error) {
     throw invalidAt(path, (error as Error).message);
   }
@@ -75,7 +74,7 @@ export function invalidAt(path: Path, why: string): TypeError {
 type Convert = (item: unknown, key: string | number) => unknown;
 type Entries = readonly (readonly [string, unknown])[];
 
-function fromJsonValue(json: unknown, convert: Convert, isStrict: boolean): unknown {
+function fromJsonValue(json: unknown, convert: Convert): unknown {
   if (typeof json !== 'object' || json === null) return json;
   if (Array.isArray(json)) return json.map(convert);
   const entries = Object.entries(json);
@@ -83,8 +82,8 @@ function fromJsonValue(json: unknown, convert: Convert, isStrict: boolean): unkn
   if (tag === undefined) return convertFields(entries, convert);
   const content: unknown = entries[0]?.[1];
   if (tag === '$undefined' && content === true) return undefined;
-  if (tag === '$date') return dateOf(content, isStrict);
-  const value = typeof content === 'string' ? fromText(tag, content) : fromCollection(tag, content, convert, isStrict);
+  if (tag === '$date') return dateOf(content);
+  const value = typeof content === 'string' ? fromText(tag, content) : fromCollection(tag, content, convert);
   if (value === undefined) throw new TypeError(`the value of ${tag} is invalid`);
   return value;
 }
@@ -108,25 +107,25 @@ function bigintOf(text: string): bigint {
 }
 
 /** `Date` would move 30 February into March, and read a time without an offset in the local zone. */
-function dateOf(content: unknown, isStrict: boolean): Date {
+function dateOf(content: unknown): Date {
   const match = typeof content === 'string' ? DATE.exec(content) : null;
   if (match !== null) {
     const [, day, dayOfMonth, time, milliseconds = '', hours = '+00', minutes = '00'] = match;
     const date = new Date(`${day}T${time}${milliseconds}${hours}:${minutes}`);
     const dayExists = new Date(`${day}T00:00Z`).getUTCDate() === Number(dayOfMonth);
-    if (date.toJSON() !== null && (dayExists || !isStrict)) return date;
+    if (date.toJSON() !== null && dayExists) return date;
   }
   throw new TypeError('$date must be a time that exists, with an offset, such as 2026-01-31T12:00:00.000Z (ISO 8601)');
 }
 
-function fromCollection(tag: string, content: unknown, convert: Convert, isStrict: boolean): unknown {
+function fromCollection(tag: string, content: unknown, convert: Convert): unknown {
   if (typeof content !== 'object' || content === null) return undefined;
   if (!Array.isArray(content)) return tag === '$object' ? convertFields(Object.entries(content), convert) : undefined;
   if (tag === '$set') return new Set(checkKeys(content.map(convert)));
   if (tag !== '$map' || !content.every((entry) => Array.isArray(entry) && entry.length === 2)) return undefined;
   const keys = checkKeys(content.map(([key], index) => convert(key, index)));
   const map = new Map(keys.map((key, index) => [key, convert(content[index][1], index)]));
-  if (isStrict && map.size < keys.length) rejectConflicts(keys, content);
+  if (map.size < keys.length) rejectConflicts(keys, content);
   return map;
 }
 

@@ -129,7 +129,6 @@ export class Attempt {
 
   private abandon(reason: RpcError, graceMs: number): void {
     this.report.resolve(this.reportOf(reason));
-    if (!this.deps.calls.abandonsHandlers) return;
     // At a shutdown nothing needs the slot, and the drain still waits for the handler.
     if (this.call === undefined || graceMs < GRACE_MS) return;
     this.call.abandon();

@@ -43,8 +43,6 @@ export interface MetadataDependencies {
   readonly logger: Logger;
   /** @internal The option `rpc.loadShedding`. */
   readonly loadShedding?: boolean | undefined;
-  /** @internal The option `rpc.discardOnAbort`. */
-  readonly discardOnAbort?: boolean | undefined;
   /** @internal Called for each write that fails because it was shed. */
   readonly onShed?: (() => void) | undefined;
 }

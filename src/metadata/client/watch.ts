@@ -54,8 +54,6 @@ export interface WatchHost {
   readonly backend: MetadataBackend;
   readonly clock: Clock;
   readonly random: Random;
-  /** @internal The option `rpc.discardOnAbort`. */
-  readonly discardOnAbort?: boolean | undefined;
 }
 
 /**
@@ -157,7 +155,7 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
   private async *readEvents(): AsyncGenerator<MetadataEvent, void, undefined> {
     for await (const { events } of this.readBatches()) {
       for (const event of events) {
-        if (this.signal.aborted && this.host.discardOnAbort !== false) {
+        if (this.signal.aborted) {
           // `revision` must not cover the events that are dropped.
           this.nextRevision = event.revision;
           return;

@@ -124,10 +124,8 @@ export class HeldInput {
     holder.onInputError(closedError());
     // A pipe of an interceptor may have taken messages, which a retry would lack.
     const isPartlyRead = this.hasReader() || this.use.progress > this.progressAtCall;
-    const staysOpen = caller.closeUnreadInput === 'never';
-    if ((staysOpen || this.isAwaited()) && this.resume()) return;
-    if (staysOpen && !isPartlyRead) return;
-    const mayWait = caller.closeUnreadInput !== 'immediately' && caller.ended?.aborted !== true;
+    if (this.isAwaited() && this.resume()) return;
+    const mayWait = caller.ended?.aborted !== true;
     const isReusable = !isPartlyRead && !(isNodeStream(this.input) && this.input.destroyed);
     if (this.mayBeRetried && mayWait && isReusable) this.awaitRetry(caller);
     else this.discard();
@@ -190,10 +188,7 @@ export class HeldInput {
 }
 
 function closedError(): RpcError {
-  return operationError(
-    'INPUT_INVALID',
-    'an earlier call has closed this input: open it again for each call; if nothing had read it, see rpc.closeUnreadInput',
-  );
+  return operationError('INPUT_INVALID', 'an earlier call has closed this input: open it again for each call');
 }
 
 /** One layer of a call. */

@@ -56,10 +56,6 @@ export interface ChannelOptions {
   readonly retry: RetryOptions;
   /** Whether large requests are shed when they saturate the connection, unless their method decides that. Default true. */
   readonly loadShedding?: boolean | undefined;
-  /** When the unread input of a failed call is closed. Default `later`, which waits for a retry. */
-  readonly closeUnreadInput?: 'later' | 'immediately' | 'never' | undefined;
-  /** Whether aborting a call discards the replies that have arrived but were not read. Default true. */
-  readonly discardOnAbort?: boolean | undefined;
   /**
    * The age at which a connection is replaced. New calls use the new connection, and the old one is closed after its
    * last call. This limits the impact of a bug in the QUIC library or of an old certificate. `Infinity` for no limit.

@@ -1,8 +1,7 @@
 import { type AbortSource, type Clock, LIMITS, offAbort, onAbort, type Timer } from '../../base/index.js';
-import type { ChannelOptions } from './options.js';
 
 /** The client, channel or handler that makes a call, as far as it decides how long unread inputs stay open. */
-export interface CallerLifetime extends Pick<ChannelOptions, 'closeUnreadInput'> {
+export interface CallerLifetime {
   readonly clock: Clock;
   /** Aborted when the caller can make no more calls. */
   readonly ended: AbortSource | undefined;

@@ -72,7 +72,7 @@ export class CompleteRpcChannel implements Caller {
     this.retries = this.retryHost();
     const interceptors = options.interceptors ?? [];
     this.hasInterceptors = interceptors.length > 0;
-    const lifetime = { clock: options.clock, ended: this.closed.signal, closeUnreadInput: options.closeUnreadInput };
+    const lifetime = { clock: options.clock, ended: this.closed.signal };
     this.invoke = capturingChain(lifetime, interceptors, (request) => this.dispatch(request), isUnary);
   }
 

@@ -127,10 +127,8 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
     }
     options?.onCarrier?.(connection);
     this.signal = watchSignals(options);
-    if (connection.options.discardOnAbort !== false) {
-      // The replies that precede an error of the input are still delivered.
-      this.replies.signal = eitherSignal(options?.signal, options?.context?.signal);
-    }
+    // The replies that precede an error of the input are still delivered.
+    this.replies.signal = eitherSignal(options?.signal, options?.context?.signal);
     onAbort(this.signal, this.onAbort);
   }
 

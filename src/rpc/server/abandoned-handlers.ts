@@ -5,14 +5,11 @@ import type { ServedMethod } from './method-table.js';
 export class AbandonedHandlers {
   private readonly clock: Clock;
   private readonly logger: Logger;
-  private readonly mayAbandon: boolean;
   private readonly byMethod = new Map<ServedMethod, { running: number; warnedMs: number }>();
 
-  /** @param mayAbandon the option `rpc.abandonHandlers`; with false, such handlers are only logged */
-  constructor(clock: Clock, logger: Logger, mayAbandon = true) {
+  constructor(clock: Clock, logger: Logger) {
     this.clock = clock;
     this.logger = logger;
-    this.mayAbandon = mayAbandon;
   }
 
   /** Calls `abandon` unless `ended` resolves within the grace period. */
@@ -21,7 +18,7 @@ export class AbandonedHandlers {
     const giveUp = (): void => {
       isAbandoned = true;
       this.count(1, served);
-      if (this.mayAbandon) abandon();
+      abandon();
     };
     const timer = this.clock.setTimer(LIMITS.streamHandlerGraceMs, giveUp, { unref: true });
     await ended;
@@ -37,12 +34,9 @@ export class AbandonedHandlers {
     if (by === -1 || nowMs < state.warnedMs + WARNING_INTERVAL_MS) return;
     state.warnedMs = nowMs;
     const keeps = served.capacity === undefined ? 'its memory' : "its memory and its slot of the method's concurrency";
-    const what = this.mayAbandon
-      ? `abandoning the handler of a stream that has ended; it keeps ${keeps}`
-      : 'the handler of a stream that has ended is still running, and keeps its slots';
     this.logger.warn(
       { method: served.name, abandoned: state.running },
-      `${what}: pass context.signal to what it waits for`,
+      `abandoning the handler of a stream that has ended; it keeps ${keeps}: pass context.signal to what it waits for`,
     );
   }
 }

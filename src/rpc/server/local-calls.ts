@@ -38,11 +38,6 @@ export class LocalCalls {
     return this.server.draining;
   }
 
-  /** The option `rpc.abandonHandlers`. */
-  get abandonsHandlers(): boolean {
-    return this.server.limits.abandonHandlers !== false;
-  }
-
   get isUnready(): boolean {
     return this.server.unready !== undefined;
   }

@@ -22,14 +22,8 @@ export interface ServerLimits {
    * as calls.
    */
   readonly serverStreamsMax?: number | undefined;
-  /** Whether queued calls get slots in equal shares per certificate (the default), or by priority and age alone. */
-  readonly slotOrder?: 'fair' | 'priority' | undefined;
   /** Whether the backlog sheds the calls of methods that do not set `loadShedding` themselves. Default true. */
   readonly loadShedding?: boolean | undefined;
-  /** Whether a cancellation or a deadline discards the messages that a handler has not read. Default true. */
-  readonly discardOnAbort?: boolean | undefined;
-  /** Whether the handler of a stream or job stops counting as in flight 5 s after its signal was aborted. Default true. */
-  readonly abandonHandlers?: boolean | undefined;
   /** The option `rpc.propagateHeaders`. @internal */
   readonly propagateHeaders?: readonly string[] | undefined;
   /**

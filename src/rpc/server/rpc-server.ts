@@ -119,7 +119,7 @@ export class CompleteRpcServer {
     this.places = this.slots;
     this.stopper = new CallStopper(options.clock);
     this.drainSignals = new DrainSignals(options.identity.id, this.stopper);
-    this.abandoned = new AbandonedHandlers(options.clock, options.logger, options.limits.abandonHandlers);
+    this.abandoned = new AbandonedHandlers(options.clock, options.logger);
     this.limitLog = new LimitLog(options.clock, options.logger);
     this.failureLog = new FailureLog(options);
     this.access = options.access ?? ALLOW_ALL;
@@ -130,7 +130,6 @@ export class CompleteRpcServer {
       options.clock,
       this.slots,
       (method) => this.methods.find(method, 0),
-      options.limits.slotOrder,
       (peer, permission) => this.methods.allows(peer, permission),
     );
     const services = options.identity.role === 'worker' ? [...options.services, this.grants.service] : options.services;

@@ -4,7 +4,6 @@ import { NO_KEY } from '../fairness-key.js';
 import type { PeerCalls } from './call-slots.js';
 import type { SlotPool } from './method-slots.js';
 import type { ServedMethod } from './method-table.js';
-import type { ServerLimits } from './options.js';
 
 /**
  * The demands that wait for slots, and the order in which they are served. A pool's next slot goes to the certificate
@@ -13,19 +12,15 @@ import type { ServerLimits } from './options.js';
  *
  * A certificate is ranked no better than its next key. So a key gains nothing from many certificates, and a certificate
  * nothing from many keys.
- *
- * With the order `priority`, the claims are trusted, and also order the demands of different certificates.
  */
 export class SlotDemands<Demand extends WaitingDemand> {
   /** No map and no set is empty. */
   private readonly pools = new Map<Pool, Waiters<Demand>>();
   private readonly limits: DemandLimits<Demand>;
-  private readonly isFair: boolean;
   private lastPosition = 0;
 
-  constructor(limits: DemandLimits<Demand>, order: ServerLimits['slotOrder'] = 'fair') {
+  constructor(limits: DemandLimits<Demand>) {
     this.limits = limits;
-    this.isFair = order === 'fair';
   }
 
   get isEmpty(): boolean {
@@ -73,7 +68,6 @@ export class SlotDemands<Demand extends WaitingDemand> {
 
   /** Whether a certificate holds at least 2 slots more than another one that waits for the pool. */
   exceedsShare(pool: SlotPool, fingerprint: string): boolean {
-    if (!this.isFair) return false;
     const held = pool.byCertificate.of(fingerprint);
     const waiting = [...(this.pools.get(pool)?.byPeer.keys() ?? [])];
     return waiting.some((other) => pool.byCertificate.of(other.fingerprint) + 1 < held);
@@ -81,12 +75,11 @@ export class SlotDemands<Demand extends WaitingDemand> {
 
   /** Chooses the demand that gets the next slot, and moves its certificate and its key to the back. */
   next(): Demand | undefined {
-    const precedes = this.isFair ? precedesAtNode : precedesByClaims;
     let first: Choice<Demand> | undefined;
     for (const [pool, { byPeer }] of this.pools) {
       if (pool?.isFull === true) continue;
       const choice = this.firstOf(pool, byPeer);
-      if (choice !== undefined && (first === undefined || precedes(choice, first))) first = choice;
+      if (choice !== undefined && (first === undefined || precedesAtNode(choice, first))) first = choice;
     }
     if (first !== undefined) this.markServed(first);
     return first?.demand;
@@ -105,18 +98,17 @@ export class SlotDemands<Demand extends WaitingDemand> {
   }
 
   private firstOf(pool: Pool, waiters: ReadonlyMap<PeerCalls, Waiter<Demand>>): Choice<Demand> | undefined {
-    const precedes = this.isFair ? precedesInPool : precedesByClaims;
     let first: Choice<Demand> | undefined;
     for (const [peer, waiter] of waiters) {
       const ownHeld = pool?.byCertificate.of(peer.fingerprint) ?? peer.users;
       const isBehind = first !== undefined && (ownHeld - first.held || waiter.position - first.position) > 0;
-      if (isBehind && this.isFair) continue;
+      if (isBehind) continue;
       const demand = this.nextOf(peer, waiter);
       if (demand === undefined) continue;
       const held = Math.max(ownHeld, demand.served.capacity?.byKey.of(demand.key) ?? 0);
       const position = Math.max(waiter.position, waiter.keys[demand.priority]?.get(demand.key)?.position ?? 0);
       const choice = { demand, waiter, held, position };
-      if (first === undefined || precedes(choice, first)) first = choice;
+      if (first === undefined || precedesInPool(choice, first)) first = choice;
     }
     return first;
   }

@@ -13,7 +13,6 @@ import {
 import type { CallSlots, PeerCalls } from './call-slots.js';
 import type { SlotPool } from './method-slots.js';
 import type { ServedMethod } from './method-table.js';
-import type { ServerLimits } from './options.js';
 import { type DemandLimits, SlotDemands, type WaitingDemand } from './slot-demands.js';
 
 /**
@@ -40,7 +39,6 @@ export class SlotGrants {
     clock: Clock,
     slots: CallSlots,
     find: (method: string) => ServedMethod | undefined,
-    order: ServerLimits['slotOrder'],
     mayCall: (peer: CallPeer, permission: string) => boolean,
   ) {
     this.clock = clock;
@@ -53,7 +51,7 @@ export class SlotGrants {
         (capacity === undefined || (capacity.isFreeFor(request.client.caller.role) && capacity.allowsKey(key))) &&
         request.client.outbox.get(calledName)?.slots.length !== SLOTS_PER_MESSAGE_MAX,
     };
-    this.demands = new SlotDemands(limits, order);
+    this.demands = new SlotDemands(limits);
     this.service = implement(SlotService, { exchange: (requests, context) => this.exchange(requests, context.peer) });
   }
 

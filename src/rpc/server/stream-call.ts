@@ -200,9 +200,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   /** Whether the handler loses its unread messages when the call is stopped with this error. */
   private discardsInputs({ reason }: RpcError): boolean {
     // What has arrived before a connection was lost is still delivered, because the caller has not withdrawn it.
-    if (reason === 'CONNECTION_LOST' || this.call?.served.isInternal !== false) return false;
-    // No option delays a revocation.
-    return reason === 'FORBIDDEN' || this.calls.server.limits.discardOnAbort !== false;
+    return reason !== 'CONNECTION_LOST' && this.call?.served.isInternal === false;
   }
 
   private open(flags: number, callId: number, bytes: Buffer, start: number, end: number): void {

@@ -33,10 +33,7 @@ export function contextAccess(own: CallContext, onNestedCall: OnNestedCall): Con
     const context = index === undefined ? own : (calls[index] as CallContext);
     if (part === 'calls') return calls.map((call) => [contextFacts(call), call.remainingMs()]);
     if (part === 'signal' || part === 'drainSignal') return context[part];
-    if (part === 'client') {
-      const { client } = context;
-      return [new ByReference(observed(client, onNestedCall)), client.closeUnreadInput];
-    }
+    if (part === 'client') return new ByReference(observed(context.client, onNestedCall));
     return new ByReference(part === 'context' ? context : context[part]);
   };
 }

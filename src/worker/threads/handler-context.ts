@@ -79,10 +79,8 @@ class LazyMembers implements ProxyHandler<CallContext> {
         return this.index === undefined ? channel.signal : this.fetch(name);
       case 'remainingMs':
         return () => (deadline === undefined ? undefined : Math.max(0, deadline - systemClock.nowMs()));
-      case 'client': {
-        const [client, closeUnreadInput] = this.fetch<[ContextClient, CallerLifetime['closeUnreadInput']]>(name);
-        return threadClient(client, { clock: systemClock, ended: channel.signal, closeUnreadInput });
-      }
+      case 'client':
+        return threadClient(this.fetch<ContextClient>(name), { clock: systemClock, ended: channel.signal });
       case 'drainSignal':
         return this.fetchDrainSignal();
       case 'values':

@@ -1,5 +1,4 @@
 import { type Clock, FlotillaError, type Logger } from '../../base/index.js';
-import type { ReleaseDefaults } from '../../config/index.js';
 import {
   type CallContext,
   earlierNamesOf,
@@ -11,7 +10,6 @@ import {
   type UntypedHandler,
   withMessages,
 } from '../../rpc/index.js';
-import type { ServiceDefaults } from '../attachment.js';
 import { UnreadyCauses } from '../readiness/causes.js';
 import { isThreaded, poolSettings, RUNNER_MODULE } from './in-threads.js';
 import { handlerKind, type Implemented } from './messages.js';
@@ -25,7 +23,6 @@ export class HandlerPools {
   /** Gives a method one more slot, until the result is called. */
   lendSlot: ((method: string) => () => void) | undefined;
   private readonly runtime: PoolRuntime;
-  private readonly releaseDefaults: ReleaseDefaults;
   private readonly pools: { readonly key: string; readonly pool: Pool; readonly started: Promise<Implemented> }[] = [];
   private closing: Promise<void> | undefined;
 
@@ -33,9 +30,8 @@ export class HandlerPools {
   constructor(
     { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
     causes = new UnreadyCauses(),
-    { loadShedding, releaseDefaults = {} }: ServiceDefaults = {},
+    loadShedding?: boolean,
   ) {
-    this.releaseDefaults = releaseDefaults;
     this.runtime = { clock, logger, causes, loadShedding, reaper: new Reaper(logger) };
   }
 
@@ -53,7 +49,7 @@ export class HandlerPools {
         continue;
       }
       const { service } = implementation;
-      const settings = poolSettings(implementation, this.releaseDefaults);
+      const settings = poolSettings(implementation);
       if (Reflect.get(globalThis, RUNNER_MODULE) === settings.module) {
         throw new FlotillaError(
           'SERVICE_INVALID',

@@ -9,7 +9,6 @@ import {
   parseNumber,
   rejectUnknownOptions,
 } from '../../base/index.js';
-import type { ReleaseDefaults } from '../../config/index.js';
 import type { Implementation, Service } from '../../rpc/index.js';
 import type { KillScope } from './process-tree.js';
 
@@ -136,12 +135,9 @@ export function isThreaded(implementation: Implementation): implementation is Th
   return 'inThreads' in implementation;
 }
 
-export function poolSettings({ inThreads: declared }: ThreadedImplementation, defaults: ReleaseDefaults): PoolSettings {
-  const { module, kind = 'thread', threads, graceMs } = declared;
-  const killPrograms =
-    declared.killPrograms ?? (kind === 'thread' ? (defaults.threads?.killPrograms ?? 'attached') : 'all');
-  const whenBroken = declared.whenBroken ?? defaults.pools?.whenBroken ?? 'unready';
-  const terminateWithAddons = declared.terminateWithAddons ?? defaults.threads?.terminateWithAddons ?? true;
+export function poolSettings({ inThreads: declared }: ThreadedImplementation): PoolSettings {
+  const { module, kind = 'thread', threads, graceMs, whenBroken = 'unready', terminateWithAddons = true } = declared;
+  const killPrograms = declared.killPrograms ?? (kind === 'thread' ? 'attached' : 'all');
   return { module, kind, threads, graceMs, killPrograms, whenBroken, terminateWithAddons };
 }
 

@@ -330,8 +330,6 @@ describe('the HTTP gateway', () => {
         return await Promise.all(responses.map((response) => response.text()));
       };
       for (const text of await send(base)) expect(text).to.include('the number would change');
-      const lenient = `${await site.gateway({ strictJson: false })}/test.web`;
-      for (const text of await send(lenient)) expect(text).to.match(/"id":9007199254740992|event: end\ndata: \{\}/);
     });
 
     it('ends a Connect stream with its error even if no call was made', async () => {

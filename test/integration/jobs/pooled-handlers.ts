@@ -18,7 +18,7 @@ export const book = implement(Book, {
   },
   page: (number) => number + 1,
   reprint: async (input, parent): Promise<number> =>
-    (await jobs(parent.client).service(Book).page(input, { id: 'title', parent })).result(),
+    (await jobs(parent.client).service(Book).page(input, { id: 'title', parent, matchBy: 'id' })).result(),
   cover: (_input, { client }) => client.callWorker('book.leaf', 0),
   async *print() {
     yield 'half';

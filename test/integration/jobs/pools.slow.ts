@@ -35,9 +35,9 @@ describe('jobs', () => {
       expect(warnings.filter((message) => message.includes('return value is dropped'))).to.have.length(1);
     });
 
-    it(`in ${where} match their children by id if their worker has the defaults of 0.5.0`, async () => {
+    it(`in ${where} match their children by id with matchBy`, async () => {
       await using cluster = await Cluster.local({ workers: 0, services: [], logger: silentLogger });
-      await cluster.addWorker({ services: [service], compatibility: '0.5' });
+      await cluster.addWorker({ services: [service] });
       const { reprint } = jobs(await cluster.client()).service(Book);
       for (const page of [1, 2]) expect(await (await reprint(page)).result()).to.equal(2);
     });

@@ -76,12 +76,6 @@ for (const [where, declare] of [
       await call;
       await until(() => existsSync(`${path}.closed`));
     });
-
-    it("follows the worker's rpc.closeUnreadInput", async () => {
-      await cluster.addWorker({ rpc: { closeUnreadInput: 'immediately' }, tags: { closes: 'yes' } });
-      const retried = (await cluster.client()).service(Relay).retry(undefined, { filter: 'closes' });
-      expect((await errorOf(retried)).message).to.include('an earlier call has closed this input');
-    });
   });
 }
 

@@ -101,30 +101,13 @@ describe('the unread input of a failed call', () => {
     expect([await closedAfter(100), await closedAfter(GRACE_MS)]).to.deep.equal([2, 4]);
   });
 
-  for (const [closeUnreadInput, expected] of [
-    ['immediately', 1],
-    ['never', 0],
-  ] as const) {
-    it(`is closed ${closeUnreadInput} if the option says so`, async () => {
-      const channel = world.channel({ closeUnreadInput });
-      await fail(serviceClient(Streams, channel).upload(open(), BRIEFLY));
-      expect(await closedAfter(0)).to.equal(expected);
-      await channel.close();
-      expect(await closedAfter(GRACE_MS)).to.equal(expected);
-    });
-  }
-
-  for (const closeUnreadInput of ['later', 'never'] as const) {
-    it(`is rejected by a retry if the pipe of an interceptor has taken a part, with ${closeUnreadInput}`, async () => {
-      const input = Readable.from(Array.from({ length: 200 }, (_, at) => at));
-      const piping: ClientInterceptor = (next) => (request) =>
-        next({ ...request, input: input.pipe(new PassThrough({ objectMode: true })) });
-      await fail(
-        serviceClient(Streams, world.channel({ interceptors: [piping], closeUnreadInput })).upload(input, BRIEFLY),
-      );
-      expect((await errorOf(world.run(connect().upload(input, BRIEFLY)))).reason).to.equal('INPUT_INVALID');
-    });
-  }
+  it('is rejected by a retry if the pipe of an interceptor has taken a part', async () => {
+    const input = Readable.from(Array.from({ length: 200 }, (_, at) => at));
+    const piping: ClientInterceptor = (next) => (request) =>
+      next({ ...request, input: input.pipe(new PassThrough({ objectMode: true })) });
+    await fail(serviceClient(Streams, world.channel({ interceptors: [piping] })).upload(input, BRIEFLY));
+    expect((await errorOf(world.run(connect().upload(input, BRIEFLY)))).reason).to.equal('INPUT_INVALID');
+  });
 
   it('stays open for an immediate fallback after the program has peeked at it', async () => {
     const input = open() as Readable;

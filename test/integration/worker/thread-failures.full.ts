@@ -255,13 +255,16 @@ describe('a pool of threads or processes', () => {
     expect(await waiting).to.equal(1);
   });
 
-  it('fails only its own calls while it cannot load the module, with the compatibility 0.4', async () => {
+  it('fails only its own calls while it cannot load the module, with whenBroken: fail', async () => {
     const module = join(temporaryDirectory(), 'changing.mjs');
     const working = `export { jobs } from '${HANDLERS}';`;
     writeFileSync(module, working);
     const Users = defineService('users', { get: unary<null, string>() });
-    const services = [inThreads(Jobs, module, { threads: 1 }), implement(Users, { get: () => 'ann' })];
-    await pool.addWorker({}, { services, compatibility: '0.4' });
+    const services = [
+      inThreads(Jobs, module, { threads: 1, whenBroken: 'fail' }),
+      implement(Users, { get: () => 'ann' }),
+    ];
+    await pool.addWorker({}, { services });
     writeFileSync(module, "throw new Error('no model');");
     await errorOf(pool.run('crash', 'exit'));
     expect((await errorOf(pool.run('echo', 1))).reason).to.equal('HANDLER_FAILED');

@@ -139,16 +139,17 @@ describe('the options page', () => {
   });
 
   it('lists no group for a role that accepts it without reading it', () => {
+    const forAllRoles = { raft: {}, gossip: {} };
     const worker: WorkerOptions = {
       tls: NO_TLS,
       join: DIRECTOR,
       services: [],
-      raft: {},
+      ...forAllRoles,
     };
     const client: ClusterClientOptions = {
       tls: NO_TLS,
       directors: DIRECTOR,
-      gossip: {},
+      ...forAllRoles,
     };
     // A config file for the whole cluster contains all groups, so they are not an error at run time.
     expect(checkWorker(worker).settings).to.not.have.property('raft');

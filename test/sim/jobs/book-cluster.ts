@@ -25,7 +25,7 @@ export const Books = defineService('books', {
 });
 
 /** A simulated cluster that builds books. The jobs whose id is in `failing` fail after their parts. */
-export async function bookCluster(directorCount = 1, options: Options = {}) {
+export async function bookCluster(directorCount = 1, { matchBy, ...options }: Options & { matchBy?: 'id' } = {}) {
   const sim = await jobCluster('books', directorCount, options);
   const { cluster, operator, run } = sim;
   const started: string[] = [];
@@ -38,7 +38,7 @@ export async function bookCluster(directorCount = 1, options: Options = {}) {
     for (const [at, part] of parts.entries()) {
       const method = jobs(context.client).method(`books.${part.method ?? 'render'}`);
       const input = isUnstable ? { text: String(attempt) } : part;
-      children.push(await method(input, { id: part.id ?? `${id}/${at}`, parent: context }));
+      children.push(await method(input, { id: part.id ?? `${id}/${at}`, parent: context, matchBy }));
     }
     await new Promise<void>((resolve) => cluster.clock.setTimer(ms, resolve));
     const results = await Promise.all(children.map((child) => child.result()));

@@ -7,7 +7,7 @@ import { rejects } from '../../support/rejects.js';
 import { Books, bookCluster } from './book-cluster.js';
 
 describe('a child whose id alone names the work', () => {
-  const byId = () => bookCluster(1, { compatibility: '0.5' });
+  const byId = () => bookCluster(1, { matchBy: 'id' });
   const printed = (text: string) => ({ parts: [{ id: 'x', text, method: 'print' as const }] });
 
   /** Has the succeeded job `x`, and the context of a parent that is running. */
@@ -30,12 +30,6 @@ describe('a child whose id alone names the work', () => {
       result,
     ]);
     await rejects(run(once({}, { parent, matchBy: 'name' as never })), /matchBy.*input.*id/);
-  });
-
-  it('is compared by its input if the submit overrides compatibility', async () => {
-    const { run, parent, once } = await withParent(await byId());
-    const child = await run(once({ ms: 2 }, { id: 'x', parent, matchBy: 'input' }));
-    await rejects(run(child.result()), /its input differs/);
   });
 
   it('is the existing job for a 0.5.0 worker', async () => {
@@ -126,7 +120,7 @@ describe('a child whose id alone names the work', () => {
     });
 
     it('stays closed to the readers of a root that shares it, or that has the id of its removed root', async () => {
-      const { books, build, run, tenant, changeLeader } = await bookCluster(3, { compatibility: '0.5' });
+      const { books, build, run, tenant, changeLeader } = await bookCluster(3, { matchBy: 'id' });
       const [acme, auditor] = [
         await tenant('acme', ['call:*', 'publish']),
         await tenant('auditor', ['call:*', 'publish']),

@@ -23,7 +23,7 @@ describe('the option rpc.loadShedding', () => {
 
   for (const loadShedding of [true, false]) {
     it(`${loadShedding ? 'lets a method overtake' : 'keeps a method behind'} the backlog of another`, async () => {
-      const loaded = await LoadedCluster.start('order', 1, { compatibility: '0.4', rpc: { loadShedding } });
+      const loaded = await LoadedCluster.start('order', 1, { rpc: { loadShedding, lanes: 1 } });
       const client = await loaded.client();
       loaded.burst(30, client, 'computing');
       const commit = loaded.call(client, 'cheap', { fairnessKey: 'other' });

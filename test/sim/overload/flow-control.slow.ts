@@ -233,9 +233,8 @@ describe('flow control', () => {
     expect(await world.run(rest)).to.equal(30);
   });
 
-  it('reports an abort to a reader that is far behind, also without discardOnAbort', async () => {
-    await start();
-    const media = serviceClient(Media, world.channel({ discardOnAbort: false }));
+  it('reports an abort to a reader that is far behind', async () => {
+    const { media } = await start();
     const controller = new AbortController();
     const stream = media.download({ ...ENDLESS, count: 60 }, { signal: controller.signal });
     const rest = await world.run(pauseAfterFirst(stream));

@@ -99,27 +99,6 @@ describe('the slots of a pool', () => {
     expect(inStartOrder(pool.jobs)).to.deep.equal([0, 3, 6, 1, 4, 7, 2, 5, 8]);
   });
 
-  it("go by priority and then by age across certificates with slotOrder 'priority'", async () => {
-    const pool = await Pool.start('claims', { rpc: { slotOrder: 'priority' } });
-    await pool.workers(1, 1);
-    const [batch, web, admin] = [await pool.client(), await pool.client(), await pool.client()];
-    const calls = [
-      [batch, 'bulk'],
-      [batch, 'bulk'],
-      [web, 'data'],
-      [web, 'data'],
-      [web, 'data'],
-      [admin, 'data'],
-      [admin, 'control'],
-    ] as const;
-    for (const [client, priority] of calls) {
-      pool.submit(client, 1_000, { priority });
-      await pool.cluster.clock.advance(100);
-    }
-    await pool.finish();
-    expect(inStartOrder(pool.jobs)).to.deep.equal([0, 6, 2, 3, 4, 5, 1]);
-  });
-
   it('go to the oldest call among many clients that share a certificate', async () => {
     const pool = await Pool.start('replicas');
     await pool.workers(1, 1);

@@ -179,18 +179,10 @@ describe('a call after a short call of a method with concurrency', () => {
     });
   }
 
-  for (const [options, isSafe] of [
-    [{}, false],
-    [{ rpc: { alwaysReserveSlots: true } }, true],
-    [{ compatibility: '0.4' }, true],
-    [{ compatibility: '0.3' }, true],
-    [{ compatibility: '0.4', rpc: { alwaysReserveSlots: false } }, false],
-  ] as const) {
-    it(`${isSafe ? 'avoids' : 'goes to'} a worker that has just crashed, with ${JSON.stringify(options)}`, async () => {
-      const { pool, workers, client } = await warmPool(2, 1, options);
-      pool.cluster.kill(workers[0]!);
-      const failures = await pool.finish(pool.submitMany(4, client, 0, { idempotent: false }));
-      expect(failures).to.have.length(isSafe ? 0 : 1);
-    });
-  }
+  it('goes to a worker that has just crashed', async () => {
+    const { pool, workers, client } = await warmPool(2, 1, {});
+    pool.cluster.kill(workers[0]!);
+    const failures = await pool.finish(pool.submitMany(4, client, 0, { idempotent: false }));
+    expect(failures).to.have.length(1);
+  });
 });

@@ -6,7 +6,6 @@ import { RpcError } from '../../../src/base/index.js';
 import { type ConnectAttempt, waitForDirector } from '../../../src/cli/connect-timeout.js';
 import type { ConnectFlags } from '../../../src/cli/input/shared-options.js';
 import type { PortState } from '../../../src/cli/port-check.js';
-import { withCompatibility } from '../../support/compatibility.js';
 
 const FLAGS: ConnectFlags = { certs: 'certs', connect: ['127.0.0.1:7401'], json: false, logLevel: 'warn' };
 const SILENCE = RpcError.of('CONNECT_FAILED', 'no director answered');
@@ -62,13 +61,6 @@ describe('A command that waits for a director', () => {
     } finally {
       rmSync(dir, { recursive: true });
     }
-  });
-
-  it('makes only one attempt with the compatibility 0.4', async () => {
-    await withCompatibility('0.4', async () => {
-      expect((await failure('open')).timeoutsMs).to.deep.equal([5_000]);
-      expect((await failure('open', { connectTimeout: 90_000 })).timeoutsMs).to.deep.equal([90_000]);
-    });
   });
 
   it('waits exactly as long as --connect-timeout says', async () => {

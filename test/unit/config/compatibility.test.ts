@@ -1,99 +1,40 @@
-import { readFileSync } from 'node:fs';
 import { expect } from 'chai';
-import {
-  mergeOptions,
-  parseConfig,
-  parseOptions,
-  RELEASE_DEFAULTS,
-  releaseDefaults,
-} from '../../../src/config/index.js';
-import { defineService, inProcesses, inThreads, unary } from '../../../src/index.js';
-import { schedule } from '../../../src/schedule/index.js';
-import { poolSettings, type ThreadedImplementation } from '../../../src/worker/threads/in-threads.js';
-import { withCompatibility } from '../../support/compatibility.js';
+import { parseConfig } from '../../../src/config/index.js';
+import { Cluster, ClusterClient, Director, Worker } from '../../../src/index.js';
+import { temporaryDirectory } from '../../support/certs.js';
+import { rejects } from '../../support/rejects.js';
 
-describe('the option compatibility', () => {
-  it('comes from code, from a file or from the environment, which the other two override', async () => {
-    const expected = parseOptions({ compatibility: '0.4' });
-    const current = parseOptions();
-    expect(expected.rpc).to.include({ loadShedding: false, connectionsPerPeerMax: 1_024 });
-    expect(parseOptions(parseConfig('compatibility = "0.4"', 'a.toml').options)).to.deep.equal(expected);
-    await withCompatibility('0.4', () => {
-      expect(parseOptions()).to.deep.equal(expected);
-      expect(parseOptions({ compatibility: '0.6' })).to.deep.equal(current);
+describe('the removed setting compatibility', () => {
+  const { env } = process;
+  afterEach(() => {
+    process.env = env;
+  });
+
+  // With this mistake, which is checked after the setting, no node opens a socket.
+  const rpc = { lanes: 0 };
+  const tls = { caFile: 'ca.crt', certFile: 'a.crt', keyFile: 'a.key' };
+  const starts: Record<string, (options: object) => Promise<unknown>> = {
+    director: (options) =>
+      Director.start({ tls, listen: '127.0.0.1:0', dataDir: temporaryDirectory(), rpc, ...options } as never),
+    worker: (options) => Worker.start({ tls, join: '127.0.0.1:1', services: [], rpc, ...options } as never),
+    client: (options) => ClusterClient.connect({ tls, directors: '127.0.0.1:1', rpc, ...options } as never),
+    'local cluster': (options) => Cluster.local({ services: [], rpc, ...options }),
+  };
+  for (const [role, start] of Object.entries(starts)) {
+    it(`stops a ${role} with the upgrade step, as an option or a variable`, async () => {
+      await rejects(start({ compatibility: '0.5' }), /option compatibility is "0.5".*matchBy: 'id'/);
+      process.env = { FLOTILLA_COMPATIBILITY: '0.3' };
+      await rejects(start({}), /FLOTILLA_COMPATIBILITY is "0.3".*matchBy: 'id'/);
     });
-    await withCompatibility('', () => expect(parseOptions()).to.deep.equal(current));
-  });
 
-  it('yields to options and presets', () => {
-    const options = { compatibility: '0.3', rpc: { loadShedding: true, slotOrder: undefined } } as const;
-    const { rpc, transport } = parseOptions(mergeOptions('wan', options));
-    expect(rpc).to.include({ loadShedding: true, discardOnAbort: false, slotOrder: 'priority' });
-    expect(transport.congestionControl).to.equal('bbr');
-  });
-
-  it('names an invalid value, its source and the allowed values', async () => {
-    expect(() => parseOptions({ compatibility: '0.4.0' })).to.throw(
-      'compatibility is "0.4.0"; allowed: 0.3, 0.4, 0.5, 0.6',
-    );
-    expect(() => parseConfig('\ncompatibility = 0.4', 'a.toml')).to.throw(/a.toml:2: .*write "0.4" in quotes/);
-    expect(() => parseConfig('[rpc]\ncompatibility = "0.4"', 'a.toml')).to.throw('above the first [table]');
-    await withCompatibility('old', () => expect(() => parseOptions()).to.throw('FLOTILLA_COMPATIBILITY is "old"'));
-  });
-
-  it('gives pools the defaults that they do not set', () => {
-    const Work = defineService('work', { run: unary() });
-    const settings = (pool: unknown, release: '0.3' | '0.4' | '0.6') =>
-      poolSettings(pool as ThreadedImplementation, releaseDefaults(release));
-    const current = { killPrograms: 'attached', whenBroken: 'unready', terminateWithAddons: true } as const;
-    const threads = inThreads(Work, 'file:///a.js');
-    expect(settings(threads, '0.6')).to.include(current);
-    expect(settings(threads, '0.4')).to.include({
-      killPrograms: 'all',
-      whenBroken: 'fail',
-      terminateWithAddons: false,
+    it(`is ignored by a ${role} if it has its default value`, async () => {
+      process.env = { FLOTILLA_COMPATIBILITY: '0.6' };
+      await rejects(start({ compatibility: '0.6' }), /^option rpc.lanes is 0/);
     });
-    expect(settings(threads, '0.3')).to.include({ killPrograms: 'none', terminateWithAddons: true });
-    expect(settings(inProcesses(Work, 'file:///a.js'), '0.3')).to.include({ killPrograms: 'all', whenBroken: 'fail' });
-    expect(settings(inThreads(Work, 'file:///a.js', current), '0.4')).to.include(current);
-    expect(() => inThreads(Work, 'file:///a.js', { whenBroken: 'x' as never })).to.throw('allowed: unready, fail');
-  });
+  }
 
-  it('accepts the cron expressions of 0.3.0', async () => {
-    const define = (cron: string, strictCron?: boolean) => () => schedule('s', { cron, strictCron }, () => undefined);
-    expect(define('0 12 * * ? *')).to.throw('EventBridge');
-    expect(define('0 12 * * ? *', false)).not.to.throw();
-    await withCompatibility('0.3', () => {
-      expect(define('0 12 * * ? *')).not.to.throw();
-      expect(define('0 12 * * ? *', true)).to.throw('EventBridge');
-      expect(define('0 12 * * ? 2027')).to.throw('EventBridge');
-    });
-  });
-
-  it('has the table that the book shows', () => {
-    const page = readFileSync(new URL('../../../../book/src/reference/compatibility.md', import.meta.url), 'utf8');
-    const lines = /^\| Option of .*\n.*\n((?:\|.*\n)+)/m.exec(page)![1]!.trimEnd().split('\n');
-    const rows = lines.map((line) => line.replaceAll('`', '').split(/ *\| */));
-    for (const [release, column] of [
-      ['0.5', 3],
-      ['0.4', 4],
-      ['0.3', 5],
-    ] as const) {
-      const shown = rows
-        .filter((cells) => cells[column] !== '')
-        .map((cells) => `${NAMES_IN_CODE[cells[2]!] ?? `${cells[1]}.${cells[2]}`}=${cells[column]}`);
-      expect(shown).to.have.members(flatten(RELEASE_DEFAULTS[release]));
-    }
+  it('is rejected in a file, unless it has its default value', () => {
+    expect(() => parseConfig('compatibility = "0.4"', 'a.toml')).to.throw(/a.toml: option compatibility .*matchBy/);
+    expect(parseConfig('compatibility = "0.6"', 'a.toml').options).to.deep.equal({});
   });
 });
-
-const NAMES_IN_CODE: Record<string, string> = {
-  '--connect-timeout': 'commands.connectTimeoutMs',
-  'call:* for workers': 'developmentClusters.workersMayCall',
-};
-
-function flatten(options: object): string[] {
-  return Object.entries(options).flatMap(([name, value]) =>
-    typeof value === 'object' ? flatten(value).map((inner) => `${name}.${inner}`) : `${name}=${value}`,
-  );
-}

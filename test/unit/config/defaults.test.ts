@@ -48,8 +48,8 @@ describe('the documented default of an option reaches the component that uses it
     const { queuedCallsMax } = settings.rpc;
     const rpc = { ...serverLimits(settings), ...channel, queuedCallsMax, timeoutMs: classTimeoutsMs.data };
     expectDefaults('reconnect', reconnect);
-    // The client applies the defaults of the two exceptions itself.
-    expectDefaults('rpc', rpc, ['alwaysReserveSlots', 'propagateHeaders']);
+    // The client applies the default of the exception itself.
+    expectDefaults('rpc', rpc, ['propagateHeaders']);
     expectDefaults('retry', settings.retry, ['waitForReconnect']);
     expectDefaults('outlier', settings.outlier);
   });

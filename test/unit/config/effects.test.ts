@@ -41,7 +41,6 @@ function partsOf(settings: Settings): unknown {
       retry,
       balancing,
       outlier,
-      settings.rpc.alwaysReserveSlots,
       settings.rpc.queuedCallsMax,
       network.isolation,
       gossip.partitionPolicy,

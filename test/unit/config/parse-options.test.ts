@@ -21,6 +21,7 @@ describe('parseOptions', () => {
       connectionsPerPeerMax: 16_384,
       messageBytesMax: LIMITS.messageBytesDefault,
       lanes: 4,
+      loadShedding: true,
     });
     expect(settings.lease).to.deep.equal({ ttlMs: 3_000, renewRatio: 1 / 3, busyMsMax: 600_000 });
     expect(settings.balancing).to.deep.equal({ strategy: 'leastConnections', zoneSpillFactor: 2 });
@@ -103,11 +104,11 @@ describe('parseOptions', () => {
       [{ retry: { baseMs: 5 } }, 'unknown option retry.baseMs; did you mean retry.backoff.baseMs or reconnect.baseMs?'],
       [
         { rpc: { toString: 5 } },
-        'unknown option rpc.toString; known here: timeoutMs, silenceMs, concurrentCallsMax, callsPerPeerMax, serverStreamsMax, slotOrder, loadShedding, discardOnAbort, closeUnreadInput, abandonHandlers, alwaysReserveSlots, queuedCallsMax, connectionsPerPeerMax, messageBytesMax, lanes, propagateHeaders',
+        'unknown option rpc.toString; known here: timeoutMs, silenceMs, concurrentCallsMax, callsPerPeerMax, serverStreamsMax, loadShedding, queuedCallsMax, connectionsPerPeerMax, messageBytesMax, lanes, propagateHeaders',
       ],
       [
         { 'a\nb': 5 },
-        'unknown option "a\\nb"; known here: compatibility, transport, network, rpc, retry, reconnect, lease, balancing, outlier, compression, raft, gossip, metadata, backup',
+        'unknown option "a\\nb"; known here: transport, network, rpc, retry, reconnect, lease, balancing, outlier, compression, raft, gossip, metadata, backup',
       ],
     ];
     for (const [input, message] of cases) expect(messageOf(() => parseOptions(input))).to.equal(message);
@@ -213,7 +214,7 @@ describe('options that contradict each other', () => {
 
 describe('options of the roles', () => {
   it('hold the groups that the role reads', () => {
-    const common = ['compatibility', 'transport', 'network', 'rpc', 'retry', 'reconnect', 'compression'];
+    const common = ['transport', 'network', 'rpc', 'retry', 'reconnect', 'compression'];
     expect(parseClientOptions()).to.have.all.keys(...common, 'balancing', 'outlier');
     expect(parseWorkerOptions()).to.have.all.keys(...common, 'balancing', 'outlier', 'lease', 'gossip');
     expect(parseDirectorOptions({})).to.have.all.keys(

@@ -53,13 +53,8 @@ describe('the JSON of a request', () => {
     });
   }
 
-  it('is read as by JSON.parse and Date unless it is strict, but never in the local time zone', () => {
-    const parse = (json: string): unknown => parseRequestJson(json, false);
-    expect(parse('[9007199254740993,1e400]')).to.deep.equal([2 ** 53, Number.POSITIVE_INFINITY]);
-    expect(parse('{"a":1,"a":{"$map":[[1,2],[1,3]]}}')).to.deep.equal({ a: new Map([[1, 3]]) });
-    expect(parse('[{"$date":"2026-02-30T00:00Z"}]')).to.deep.equal([new Date('2026-03-02T00:00Z')]);
-    expect(parse('{"$date":"2026-02T12:00Z"}')).to.deep.equal(new Date('2026-02-01T12:00Z'));
-    expect(() => parse('{"$date":"2026-01-01T00:00:00"}')).to.throw('with an offset');
+  it('is never read in the local time zone', () => {
+    expect(() => parseRequestJson('{"$date":"2026-01-01T00:00:00"}')).to.throw('with an offset');
   });
 
   it('accepts every double, however many digits are printed', () => {
