@@ -303,9 +303,7 @@ export class GroupEngine implements ApplierHost {
     if (message.type === 'installSnapshot') this.snapshotter.send(to, message);
     else if (to !== undefined) {
       if (message.type === 'timeoutNow') this.explainHandover(to, message.term);
-      // A node that sends no node heartbeats may run an earlier version, which does not know such requests.
-      const isUnknown = message.type === 'quietRequest' && this.liveness?.isAlive(to) !== true;
-      this.parts.network.send(to, this.parts.id, this.parts.member, isUnknown ? heartbeatOf(message) : message);
+      this.parts.network.send(to, this.parts.id, this.parts.member, message);
     }
   }
 

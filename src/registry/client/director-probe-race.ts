@@ -3,7 +3,7 @@ import {
   deferred,
   formatAddress,
   operationError,
-  RpcError,
+  type RpcError,
   type SocketAddress,
   starvationFactor,
   type Timer,
@@ -132,13 +132,7 @@ export class DirectorProbeRace {
     // A director that refuses the connection is retried soon. The channel's backoff may be longer than a worker's
     // lease.
     const call = { priority: 'control', timeoutMs, signal: this.ended.signal, waitForReady: false } as const;
-    try {
-      await channels.ask(anyDirectorAt(address), READY, {}, { expectedReason: 'NO_LEADER', ...call });
-    } catch (thrown) {
-      const error = RpcError.from(thrown);
-      // A director of an earlier version does not know the method. The error still shows that it is up.
-      if (error.reason !== 'METHOD_UNKNOWN') throw error;
-    }
+    await channels.ask(anyDirectorAt(address), READY, {}, { expectedReason: 'NO_LEADER', ...call });
     this.hasSucceeded = true;
     this.found.resolve(address);
   }

@@ -117,23 +117,6 @@ describe('idle user groups, in virtual time', () => {
     await cluster.until(() => groupOf(leader, 1).status().isQuiesced);
   });
 
-  it('send heartbeats to a director of an earlier version, which sends no liveness signals', async () => {
-    const { cluster, directors } = await quiescedCluster('earlier');
-    const old = directors[2] as Director;
-    const { network } = (old as unknown as { readonly cluster: { readonly network: object } }).cluster;
-    Object.defineProperty(network, 'sendNodeHeartbeat', { value: () => undefined });
-    await cluster.clock.advance(5_000);
-    const terms = () => IDS.map((id) => old.group(id).leadership.term);
-    const before = terms();
-    const requests = () => IDS.map((id) => groupOf(old, id).counters.messagesIn);
-    const received = requests();
-    await cluster.clock.advance(10_000);
-    expect(terms()).to.deep.equal(before);
-    for (const [at, id] of IDS.entries()) {
-      if (leaderOf(directors, id) !== old) expect(requests()[at], `group ${id}`).to.be.above(received[at] ?? 0);
-    }
-  });
-
   for (const [how, takeAway] of Object.entries({
     'is killed': (cluster: SimulatedCluster, director: Director) => cluster.kill(director),
     'stands still': (cluster: SimulatedCluster, director: Director) => cluster.pause(director),

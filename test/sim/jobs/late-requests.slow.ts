@@ -10,7 +10,6 @@ import {
 } from '../../../src/index.js';
 import { JobBroker } from '../../../src/jobs/broker/index.js';
 import { jobs } from '../../../src/jobs/index.js';
-import { RpcChannel } from '../../../src/rpc/index.js';
 import { Work } from './job-cluster.js';
 import { type Watching, watching } from './watched-director.js';
 
@@ -140,10 +139,8 @@ describe('the submits of one client', () => {
 
 describe('a request that is sent again', () => {
   const { handle } = JobBroker.prototype;
-  const { begin } = RpcChannel.prototype;
   afterEach(() => {
     JobBroker.prototype.handle = handle;
-    RpcChannel.prototype.begin = begin;
   });
 
   it('stores its job if the duplicate that its first copy has found is gone', async () => {
@@ -188,18 +185,6 @@ describe('a request that is sent again', () => {
     cluster.resume(watched);
     cluster.network.cut(address, leader()!.address);
     expect(await run(durationMs(work.once({})))).to.be.below(3_000);
-  });
-
-  it('does not move to a director whose leader would execute the late copy', async () => {
-    const { cluster, watched, work, run, durationMs } = await watching('follower');
-    RpcChannel.prototype.begin = function (method, input, options, settle) {
-      const resolve = (reply: unknown) => settle.resolve({ ...(reply as object), ignoresLateCopies: undefined });
-      const asBefore = { resolve, reject: settle.reject.bind(settle) };
-      begin.call(this, method, input, options, method.name === 'flotilla.metadata.leader' ? asBefore : settle);
-    };
-    cluster.pause(watched);
-    cluster.clock.setTimer(2_000, () => cluster.resume(watched));
-    expect(await run(durationMs(work.once({})))).to.be.at.least(2_000);
   });
 
   it("does not set a job's progress back", async () => {

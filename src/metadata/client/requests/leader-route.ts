@@ -247,8 +247,7 @@ export class LeaderRoute {
         if (silent !== this.selector.leader) silent.abandon(`${this.selector.leader.address} is used instead`);
         // A silent leader may be slow, but a substitute may also be out of this client's reach.
         const mayLeave = silent !== this.selector.leader || silent === this.substitute?.director;
-        const isSafe = (reply as Partial<LeaderReply> | undefined)?.ignoresLateCopies === true;
-        if (silent.isSuspected && !asked.isSuspected && mayLeave && isSafe) this.replace(silent, asked);
+        if (silent.isSuspected && !asked.isSuspected && mayLeave) this.replace(silent, asked);
       },
       reject: () => {
         this.isAskingForLeader = false;

@@ -4,7 +4,7 @@ import { DirectorLocator, type LocatorDependencies } from '../../../../src/regis
 import type { ChannelPool, ChannelTarget } from '../../../../src/rpc/index.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 
-type Answer = 'silent' | 'ready' | 'noLeader' | 'soon' | 'old';
+type Answer = 'silent' | 'ready' | 'noLeader' | 'soon';
 
 function locatorOf(seeds: readonly string[], deps: Partial<LocatorDependencies> = {}, first = 0): DirectorLocator {
   const defaults = { channels: {} as ChannelPool, clock: new SimulatedClock(), random: new Prng('locator') };
@@ -28,7 +28,7 @@ async function reach(answers: Record<string, Answer>, latencyMs = 5, known = ans
         else
           clock.setTimer(latencyMs * (1 + random.float() / 10), () => {
             if (answer === 'ready' || (answer === 'soon' && clock.nowMs() >= LEADER_MS)) resolve({});
-            else reject(RpcError.of(answer === 'old' ? 'METHOD_UNKNOWN' : 'NO_LEADER', answer));
+            else reject(RpcError.of('NO_LEADER', answer));
           });
       }),
   };
@@ -70,10 +70,6 @@ describe('the search for a director', () => {
 
   it('asks directors that knew no leader again while others are silent', async () => {
     expect(await reach({ 'a:1': 'silent', 'b:1': 'soon', 'c:1': 'noLeader' })).to.match(/^b:1 after 7\d0 ms$/);
-  });
-
-  it('accepts a director of an earlier version, which does not support the query', async () => {
-    expect(await reach({ 'a:1': 'silent', 'b:1': 'old' })).to.equal('b:1 after 250 ms');
   });
 
   it('waits for a director that is slow when no other is there', async () => {
