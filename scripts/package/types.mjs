@@ -5,7 +5,7 @@
  * It runs in a thread while the code is bundled, and then receives the names of the values that each entry point exports.
  */
 import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parentPort, workerData } from 'node:worker_threads';
 import { rollup } from 'rollup';
@@ -47,8 +47,7 @@ async function bundleTypes(root) {
   const [values] = await once(parentPort, 'message');
   for (const { name, fileName, code, isEntry } of output) {
     const file = join(root, 'lib', fileName);
-    const comments = name === 'index' ? deprecations(root) : new Map();
-    const finish = (text) => (isEntry ? annotate(text, values.get(name), comments) : text);
+    const finish = (text) => (isEntry ? annotate(text, values.get(name)) : text);
     const declarations = isEntry ? code : exportAll(code);
     const commonJs = declarations.replaceAll(/(['"])(\.\/\w+)\.js\1/g, '$1$2.cjs$1');
     writeFileSync(file.replace(/\.ts$/, '.cts'), finish(commonJs));
@@ -82,26 +81,13 @@ function exportAll(code) {
   return `import './index.js';\n${code}export type { ${specifiers.join(', ')} };\n`;
 }
 
-/** The deprecated names of the root export, each with the comment of its statement. */
-function deprecations(root) {
-  const source = readFileSync(join(root, 'src/index.ts'), 'utf8');
-  const statements = source.matchAll(/(\/\*\* @deprecated .*\*\/)\s*export (?:type )?\{([^}]*)\}/g);
-  return new Map(
-    [...statements].flatMap(([, comment, list]) => specifiersOf(list).map((each) => [exportedName(each), comment])),
-  );
-}
-
-/**
- * Restores what Rollup drops from export statements: `type` before classes that are exported only as types, and `@deprecated`, which
- * TypeScript reads only from single names.
- */
-function annotate(code, values, comments) {
+/** Restores what Rollup drops from export statements: `type` before classes that are exported only as types. */
+function annotate(code, values) {
   return code.replaceAll(/^(export (?:type )?)\{([^}]*)\}/gm, (_, keywords, list) => {
-    const lines = specifiersOf(list).flatMap((each) => {
+    const lines = specifiersOf(list).map((each) => {
       const name = exportedName(each);
       const isMarked = keywords.includes('type') || each.startsWith('type ');
-      const line = isMarked || values.includes(name) ? `${each},` : `type ${each},`;
-      return comments.has(name) ? [comments.get(name), line] : [line];
+      return isMarked || values.includes(name) ? `${each},` : `type ${each},`;
     });
     return `${keywords}{\n  ${lines.join('\n  ')}\n}`;
   });

@@ -301,16 +301,10 @@ export interface BackoffOptions {
   readonly baseMs: number;
   /** Upper bound of all delays. */
   readonly maxMs: number;
-  /**
-   * The factor by which the limit of the pause grows with every attempt. Default 2.
-   *
-   * @deprecated Tune `baseMs` and `maxMs` instead.
-   */
-  readonly factor?: number | undefined;
 }
 
 /**
- * Exponential backoff with jitter. Its limit starts at `baseMs` and grows by `factor` with every attempt, up to
+ * Exponential backoff with jitter. Its limit starts at `baseMs` and doubles with every attempt, up to
  * `maxMs`. The pause is chosen at random between half the limit and the limit, so that nodes that failed together do
  * not retry together.
  *
@@ -318,7 +312,7 @@ export interface BackoffOptions {
  * @param random uniform in [0, 1)
  */
 export function backoffMs(options: BackoffOptions, attempt: number, random: number): number {
-  const bound = Math.min(options.maxMs, options.baseMs * (options.factor ?? 2) ** attempt);
+  const bound = Math.min(options.maxMs, options.baseMs * 2 ** attempt);
   return bound / 2 + (bound / 2) * random;
 }
 

@@ -66,7 +66,7 @@ function rulesOf({ transport, network, raft, gossip }: Settings): readonly Rule[
  * Returns warnings about option combinations that are valid but probably unintended. A director logs them at startup.
  */
 export function optionWarnings({ raft }: Pick<Settings, 'raft'>): string[] {
-  const { strategy, flushPolicy, journal } = raft.persistence;
+  const { strategy, flushPolicy } = raft.persistence;
   const warnings: string[] = [];
   if (strategy === 'memFirst' && flushPolicy === 'immediate') {
     warnings.push(
@@ -77,6 +77,5 @@ export function optionWarnings({ raft }: Pick<Settings, 'raft'>): string[] {
   if (raft.heartbeatIntervalMs * 3 > raft.electionTimeoutMs) {
     warnings.push('raft.electionTimeoutMs is less than three heartbeats: two lost packets cause an election');
   }
-  if (journal) warnings.push('raft.persistence.journal is deprecated and has no effect: remove it');
   return warnings;
 }

@@ -311,7 +311,7 @@ export class Director implements AsyncDisposable {
   /**
    * Bootstraps, rejoins or joins the cluster, and serves it. When this fails, the director must be closed. Idempotent.
    *
-   * @deprecated `Director.start` does this
+   * @internal
    */
   begin(): Promise<void> {
     this.beginning ??= this.enterCluster();

@@ -45,7 +45,7 @@ import { MemberCalls } from './member-calls.js';
  * Listeners are called synchronously when an event happens.
  */
 export class GossipNode {
-  /** The handlers for the calls of other members. Pass it to the node's `RpcServer`. @deprecated Internal. @hidden */
+  /** The handlers for the calls of other members. Pass it to the node's `RpcServer`. @internal */
   readonly service: Implementation;
   readonly options: GossipOptions;
   /** The keyring from the constructor. Changes take effect with the next datagram. */
@@ -63,7 +63,7 @@ export class GossipNode {
   private hasLeft = false;
   private isClosed = false;
 
-  /** @throws FlotillaError `OPTION_INVALID` @deprecated Internal. @hidden */
+  /** @throws FlotillaError `OPTION_INVALID` @internal */
   constructor(init: GossipNodeOptions) {
     const { id, address, clusterId, clock, logger, random, keyring } = init;
     this.init = init;
@@ -161,7 +161,7 @@ export class GossipNode {
   /**
    * Runs one push-pull exchange with each of these workers. Use it for workers that may have a stale address of this
    * node.
-   * @deprecated Internal. @hidden
+   * @internal
    */
   meet(workers: readonly NodeAddress[]): void {
     this.checkNotClosed();

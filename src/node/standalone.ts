@@ -48,9 +48,9 @@ export type TransportOptions = Partial<CompleteTransportOptions>;
 export interface QuicEndpointOptions
   extends Omit<CompleteQuicEndpointOptions, 'transport' | 'buffers' | 'peerCosts' | 'lastLossMs'> {
   readonly transport?: TransportOptions | undefined;
-  /** Default: all endpoints of the process share one. @deprecated Internal. @hidden */
+  /** Default: all endpoints of the process share one. @internal */
   readonly buffers?: BufferBudget | undefined;
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly peerCosts?: CompleteQuicEndpointOptions['peerCosts'];
 }
 

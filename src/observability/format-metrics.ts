@@ -1,6 +1,6 @@
 import type { Metric as RegisteredMetric, Registry } from 'prom-client';
 import { nextIteration } from '../system/index.js';
-import { type Metric, type Sample, single } from './metric.js';
+import type { Metric, Sample } from './metric.js';
 
 /** A node that reports metrics: a `Director`, `Worker` or `ClusterClient`. */
 export interface MeasuredNode {
@@ -53,21 +53,6 @@ export async function formatProcessMetrics(): Promise<string> {
   return await (await processRegistry).metrics();
 }
 
-/** Returns metrics under the deprecated names of release 0.1.0, which alert rules may use. The HTTP endpoint serves them. */
-export function deprecatedMetrics(current: readonly Metric[]): Metric[] {
-  const { user, system } = process.cpuUsage();
-  const use = (name: string): string => `Deprecated: use ${name}.`;
-  return [
-    ...current.flatMap(({ name, type, samples }) => {
-      const old = DEPRECATED_NAMES.get(name);
-      return old === undefined ? [] : [{ name: old, type, help: use(`flotilla_${name}`), samples }];
-    }),
-    single('gauge', 'process_resident_memory_bytes', use('process_resident_memory_bytes'), process.memoryUsage.rss()),
-    single('counter', 'process_cpu_seconds_total', use('process_cpu_seconds_total'), (user + system) / 1e6),
-    single('gauge', 'process_uptime_seconds', use('time() - process_start_time_seconds'), process.uptime()),
-  ];
-}
-
 /** prom-client calls `get` when it formats a metric, so the values can come from any source. Returns the full name. */
 function register(registry: Registry, { name, type, help, samples }: Metric): string {
   const full = `flotilla_${name}`;
@@ -79,31 +64,6 @@ function register(registry: Registry, { name, type, help, samples }: Metric): st
   return full;
 }
 
-/** The deprecated name of each metric that has one. */
-const DEPRECATED_NAMES: ReadonlyMap<string, string> = new Map(
-  [
-    'messages_sent',
-    'messages_received',
-    'frames_sent',
-    'frames_received',
-    'links_opened',
-    'links_broken',
-    'silences',
-    'restarts',
-    'dropped_unreachable',
-    'dropped_unknown_group',
-    'refused_cluster',
-    'proposals_forwarded',
-    'proposals_received',
-    'snapshots_sent',
-    'snapshots_received',
-    'snapshot_retries',
-    'snapshots_resumed',
-    'snapshot_bytes',
-    'snapshot_bytes_sent',
-    'snapshot_bytes_received',
-  ].map((name) => [`raft_network_${name}_total`, `${name}_total`]),
-);
 /** Formatting this many samples takes a few milliseconds. */
 const SAMPLES_PER_YIELD = 2_000;
 let processRegistry: Promise<Registry> | undefined;

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import { FairTable, FlotillaError, formatAddress, type Logger, parseAddress } from '../base/index.js';
 import { listenOn, loadWithRealTimers, nextIteration, paceServer, sleep } from '../system/index.js';
 import type { TlsOptions } from '../transport/index.js';
-import { deprecatedMetrics, formatMetrics, formatProcessMetrics, type MeasuredNode } from './format-metrics.js';
+import { formatMetrics, formatProcessMetrics, type MeasuredNode } from './format-metrics.js';
 import { type HttpAccess, httpRejection } from './http-access.js';
 import { createHttpsServer } from './https-server.js';
 import { toJson } from './json.js';
@@ -160,8 +160,7 @@ async function answerTo(options: AnswerContext, request: IncomingMessage): Promi
 
 /** Yields to the event loop between the two parts, because each takes milliseconds. */
 async function metricsOf(node: NodeView): Promise<string> {
-  const current = node.metrics();
-  const own = await formatMetrics({ metrics: () => [...current, ...deprecatedMetrics(current)] });
+  const own = await formatMetrics({ metrics: () => node.metrics() });
   await nextIteration();
   return own + (await formatProcessMetrics());
 }

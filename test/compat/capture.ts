@@ -11,10 +11,11 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { VERSION } from '../../src/index.js';
+import type * as system from '../../src/system/index.js';
 import { temporaryDirectory } from '../support/certs.js';
 import { CapturedCluster } from './captured-cluster.js';
 import { CAPTURES, packDirectory } from './captured-files.js';
-import { type Api, buildOf, CURRENT } from './releases.js';
+import { type Api, buildOf, CURRENT, importFrom } from './releases.js';
 
 const { values, positionals } = parseArgs({ options: { journal: { type: 'boolean' } }, allowPositionals: true });
 const { journal = false } = values;
@@ -25,8 +26,9 @@ const build = commit === undefined ? CURRENT : buildOf(commit);
 const api: Api = await import(build.api);
 
 // The metadata holds the gossip and session ticket keys, which have at least 32 bytes. A capture has zeros in their place.
-const randomBytes = api.systemRandom.bytes;
-api.systemRandom.bytes = (size) => (size >= 32 ? Buffer.alloc(size) : randomBytes(size));
+const { systemRandom }: typeof system = await importFrom(build.dir, 'system/index.js');
+const randomBytes = systemRandom.bytes;
+systemRandom.bytes = (size) => (size >= 32 ? Buffer.alloc(size) : randomBytes(size));
 
 const dataDir = temporaryDirectory();
 // The journal is used when at least four logs write at the same time.

@@ -1,5 +1,8 @@
 /** The cluster whose data is captured: one director with small files. It runs with the API of any release. */
-import type { ClusterAdmin, Director, DirectorOptions, StateMachine } from '../../src/index.js';
+
+import type { ClusterAdmin } from '../../src/entries/admin.js';
+import { connectDirectors } from '../../src/entries/admin.js';
+import type { Director, DirectorOptions, StateMachine } from '../../src/index.js';
 import { testTls } from '../support/certs.js';
 import type { Api } from './releases.js';
 
@@ -53,7 +56,7 @@ export class CapturedCluster {
   async admin(id: string): Promise<ClusterAdmin> {
     const address = this.api.formatAddress(this.director.address);
     const tls = (await testTls({ role: 'client', id })).files;
-    const client = await this.api.connectDirectors({ directors: [address], tls });
+    const client = await connectDirectors({ directors: [address], tls });
     this.clients.push(client);
     return client.admin(address);
   }

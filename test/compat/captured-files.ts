@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'n
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib';
-import { restoreBackup } from '../../src/index.js';
+import { restoreBackup } from '../../src/entries/admin.js';
 import { temporaryDirectory } from '../support/certs.js';
 
 export const CAPTURES = fileURLToPath(new URL('../../../test/compat/captures', import.meta.url));

@@ -72,6 +72,11 @@ export function buildOf(commit: string): Build {
   return buildIn(dir);
 }
 
+/** Imports a module of the build in `dir` by its path in `src`, such as `jobs/index.js`. */
+export function importFrom<Module>(dir: string, path: string): Promise<Module> {
+  return import(pathToFileURL(join(dir, 'dist/src', path)).href);
+}
+
 function buildIn(dir: string): Build {
   return { dir, main: join(dir, 'dist/src/cli/main.js'), api: pathToFileURL(join(dir, 'dist/src/index.js')).href };
 }

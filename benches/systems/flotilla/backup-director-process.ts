@@ -1,6 +1,7 @@
 /** Entry point of a director process that makes backups on a schedule, and can fill its metadata itself. */
 
-import { Director, letHeapGrow } from '../../../src/index.js';
+import { letHeapGrow } from '../../../src/entries/system.js';
+import { Director } from '../../../src/index.js';
 import { serveRequests } from '../../harness/child.js';
 import type { TlsMaterial } from '../types.js';
 import { benchTransport } from './transport.js';

@@ -2,7 +2,8 @@
  * Entry point of a director process with default options, as `flotilla director` runs it. It can also write to itself.
  */
 import { parseDirectorOptions } from '../../../src/config/index.js';
-import { Director, type DirectorOptions, letHeapGrow } from '../../../src/index.js';
+import { letHeapGrow } from '../../../src/entries/system.js';
+import { Director, type DirectorOptions } from '../../../src/index.js';
 import { serveRequests } from '../../harness/child.js';
 import { closedLoop, type LoadOptions } from '../../harness/load.js';
 import { keySequence, textOf, VALUE } from '../raft/keys.js';

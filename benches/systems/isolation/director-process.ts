@@ -5,7 +5,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { nodeId } from '../../../src/base/index.js';
 import { checkOptions, directorDependencies, openStorage } from '../../../src/director/index.js';
-import { Director, implement, letHeapGrow, RpcError, type StateMachine } from '../../../src/index.js';
+import { letHeapGrow } from '../../../src/entries/system.js';
+import { Director, implement, RpcError, type StateMachine } from '../../../src/index.js';
 import { openNode } from '../../../src/node/index.js';
 import { RaftGroup } from '../../../src/raft/index.js';
 import { serveRequests } from '../../harness/child.js';

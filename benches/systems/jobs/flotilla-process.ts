@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { letHeapGrow } from '../../../src/entries/system.js';
 import {
   ClusterClient,
   Director,
@@ -9,7 +10,6 @@ import {
   defineService,
   implement,
   type Logger,
-  letHeapGrow,
   silentLogger,
   unary,
   Worker,

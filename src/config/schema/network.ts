@@ -57,8 +57,8 @@ const classEntries = { windowBytes, streamsMax, timeoutMs, concurrentCallsMax, k
 
 export const networkSchema = v.strictObject({
   isolation: v.optional(
-    choice(['streams', 'sockets', 'threads'], {
-      what: 'How bulk transfers are separated from other traffic. `sockets` gives them a dedicated connection and UDP port. `streams` needs no second port, but control datagrams may queue behind bulk in the socket buffer. `threads` is a deprecated alias of `sockets`.',
+    choice(['streams', 'sockets'], {
+      what: 'How bulk transfers are separated from other traffic. `sockets` gives them a dedicated connection and UDP port. `streams` needs no second port, but control datagrams may queue behind bulk in the socket buffer.',
     }),
     'sockets',
   ),

@@ -38,11 +38,6 @@ const persistenceSchema = v.strictObject({
     ),
     64 * MiB,
   ),
-  /** @deprecated It has no effect. */
-  journal: v.optional(
-    flag({ what: 'Deprecated; has no effect. An existing journal is always replayed at startup.' }),
-    false,
-  ),
 });
 
 const batchSchema = v.strictObject({

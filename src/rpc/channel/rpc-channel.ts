@@ -124,7 +124,7 @@ export class CompleteRpcChannel implements Caller {
     return this.connections.current?.ack;
   }
 
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   get heardMs(): number {
     return this.connections.current?.heardMs ?? Number.NEGATIVE_INFINITY;
   }
@@ -197,7 +197,7 @@ export class CompleteRpcChannel implements Caller {
   /**
    * Suspends the idle timeout of the connections until this clock time, because the peer is alive but cannot send.
    *
-   * @deprecated Internal. @hidden
+   * @internal
    */
   keepOpen(untilMs: number): void {
     this.connections.keepOpen(untilMs);

@@ -47,8 +47,6 @@ export class ConnectionCalls implements MessageReceiver {
   /** The last STREAMS frames, by method number. */
   private readonly reportedStreams = new Map<number, number>();
   private runningHandlers = 0;
-  /** The slots taken by application calls. */
-  private userCalls = 0;
   private hasEnded = false;
   private moveTimer: Timer | undefined;
   /** Also covers the node's deny file, which the access policy does not know. */
@@ -183,11 +181,7 @@ export class ConnectionCalls implements MessageReceiver {
   /** @throws RpcError `OVERLOADED` when no slot is free; the rejection is counted */
   requireFreeSlot(served: ServedMethod, trafficClass: TrafficClass): void {
     const { slots, counters, identity, limits } = this.server;
-    const { connectionCallsMax } = limits;
-    const reached =
-      connectionCallsMax !== undefined && served.isOfUsers && this.userCalls >= connectionCallsMax
-        ? `its limit connectionCallsMax (${connectionCallsMax}) of in-flight calls on one connection`
-        : slots.reached(this.peerCalls, this.kindOf(served, trafficClass), trafficClass);
+    const reached = slots.reached(this.peerCalls, this.kindOf(served, trafficClass), trafficClass);
     if (reached === undefined) return;
     counters.refusedOverload++;
     // The call may have come with a reserved slot, which it leaves free.
@@ -421,7 +415,6 @@ export class ConnectionCalls implements MessageReceiver {
   }
 
   private countSlot(by: 1 | -1, { served, trafficClass, chargedPeer = this.peerCalls }: ServerCall): void {
-    if (served.isOfUsers) this.userCalls += by;
     this.server.slots.count(by, chargedPeer, this.kindOf(served, trafficClass), trafficClass);
   }
 

@@ -27,12 +27,6 @@ export interface ServerLimits {
   /** The option `rpc.propagateHeaders`. @internal */
   readonly propagateHeaders?: readonly string[] | undefined;
   /**
-   * Maximum number of in-flight application calls on one connection. Default: no limit.
-   *
-   * @deprecated Use `callsPerPeerMax`, which a client cannot evade by opening more connections.
-   */
-  readonly connectionCallsMax?: number | undefined;
-  /**
    * Maximum number of connections per certificate, including bulk ones. Further ones are closed with `EXCESSIVE_LOAD`.
    * A smaller value leaves more of the transport's `connectionsMax` to other clients, and a larger one lets more
    * processes share a certificate.

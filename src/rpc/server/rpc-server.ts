@@ -3,7 +3,6 @@ import type { Connection, ConnectionHandler, TrafficClass } from '../../transpor
 import { type AccessPolicy, ALLOW_ALL } from '../access-policy.js';
 import { IdleWaiters } from '../idle-waiters.js';
 import { ClassLatency } from '../latency.js';
-import type { CompressionPolicy } from '../messages/payload.js';
 import { unreadyError } from '../unready.js';
 import { AbandonedHandlers } from './abandoned-handlers.js';
 import { RootContext } from './async-context.js';
@@ -24,27 +23,27 @@ import { unfinishedCalls } from './unfinished-calls.js';
 
 /** Serves methods on accepted connections. Pass `(connection) => server.accept(connection)` to an endpoint's `listen`. */
 export class CompleteRpcServer {
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly identity: ServerOptions['identity'];
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly clock: Clock;
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly logger: Logger;
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly limits: ServerLimits;
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly access: AccessPolicy;
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly methods: MethodTable;
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly bulkPort: () => number | undefined;
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly clientFor: NonNullable<ServerOptions['clientFor']>;
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly compressor: ServerOptions['compressor'];
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly requestMemory: ServerOptions['requestMemory'];
-  /** The methods named in the hello: as many as fit. @deprecated Internal. @hidden */
+  /** The methods named in the hello: as many as fit. @internal */
   readonly announcedMethods: readonly string[];
   readonly counters: ServerCounters = {
     callsStarted: 0,
@@ -75,8 +74,6 @@ export class CompleteRpcServer {
   readonly handlerLatency = new ClassLatency();
   /** @internal */
   readonly slots: CallSlots;
-  /** @deprecated The server's internal slot counts. Use `inFlight` and `inFlightOf`. @hidden */
-  readonly places: CallSlots;
   /** @internal */
   readonly grants: SlotGrants;
   /** @internal */
@@ -93,12 +90,8 @@ export class CompleteRpcServer {
   readonly drainSignals: DrainSignals<ServerCall>;
   /** @internal */
   readonly callers = new Set<ConnectionCalls>();
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly stopper: CallStopper;
-  /** @deprecated The server sends every reply immediately, so there is none to send later. @hidden */
-  readonly heldReplies = { sendUnclaimed: (): void => undefined };
-  /** @deprecated This is `undefined` when a function chooses it for each method. @hidden */
-  readonly compression: CompressionPolicy | undefined;
   draining = false;
   /** See {@link endBackgroundWork}. @internal */
   hasBackgroundWork = true;
@@ -116,7 +109,6 @@ export class CompleteRpcServer {
     this.logger = options.logger;
     this.limits = options.limits;
     this.slots = new CallSlots(options.limits);
-    this.places = this.slots;
     this.stopper = new CallStopper(options.clock);
     this.drainSignals = new DrainSignals(options.identity.id, this.stopper);
     this.abandoned = new AbandonedHandlers(options.clock, options.logger);
@@ -144,7 +136,6 @@ export class CompleteRpcServer {
     };
     this.methods = new MethodTable({ ...options, services }, host);
     for (const warning of services.flatMap(({ service }) => misspeltOptions(service))) this.logger.warn({}, warning);
-    this.compression = typeof options.compression === 'function' ? undefined : options.compression;
     this.announcedMethods = namesThatFit(this.methods.names);
     this.bulkPort = options.bulkPort ?? (() => undefined);
     this.compressor = options.compressor;
@@ -156,7 +147,7 @@ export class CompleteRpcServer {
     return this.slots.total;
   }
 
-  /** `inFlight` and the backlog, but at most 65,535, as it is sent with every reply. @deprecated Internal. @hidden */
+  /** `inFlight` and the backlog, but at most 65,535, as it is sent with every reply. @internal */
   get load(): number {
     return Math.min(0xffff, this.slots.total + this.backlog.size);
   }
@@ -274,9 +265,6 @@ export class CompleteRpcServer {
     for (const { connection } of [...this.open]) connection.close(CLOSE_CODES.GOING_AWAY, 'the node is shutting down');
   }
 
-  /** @deprecated Use the clock that you passed to the server. @hidden */
-  readonly nowMs = (): number => this.clock.nowMs();
-
   /** Calls of one class whose handler has not finished. */
   inFlightOf(trafficClass: TrafficClass): number {
     return this.slots.of(trafficClass);
@@ -285,7 +273,7 @@ export class CompleteRpcServer {
   /**
    * A connection in 0-RTT may be a replay. It does not count, or it could use up the limit of the certificate's holder.
    *
-   * @deprecated Internal. @hidden
+   * @internal
    */
   connectionsOf(fingerprint: string): number {
     let count = 0;
@@ -296,13 +284,13 @@ export class CompleteRpcServer {
     return count;
   }
 
-  /** Counts a call that was answered with an error. @deprecated Internal. @hidden */
+  /** Counts a call that was answered with an error. @internal */
   countFailure(trafficClass: TrafficClass): void {
     this.counters.callsFailed++;
     this.counters[FAILED[trafficClass]]++;
   }
 
-  /** Counts a handler that starts (1) or has ended (-1). @deprecated Internal. @hidden */
+  /** Counts a handler that starts (1) or has ended (-1). @internal */
   countHandler(by: 1 | -1, trafficClass: TrafficClass): void {
     this.slots.countHandler(by, trafficClass);
     if (by === -1) this.wakeIfIdle();
@@ -320,21 +308,6 @@ export class CompleteRpcServer {
 
   private wakeIfIdle(): void {
     if (this.idleWaiters.count > 0 && this.isIdle) this.idleWaiters.wake();
-  }
-
-  /** @deprecated Internal. @hidden */
-  countCall(by: 1 | -1, trafficClass: TrafficClass): void {
-    this.countHandler(by, trafficClass);
-  }
-
-  /**
-   * Returns the number of calls that the next duration in `handlerLatency` represents.
-   *
-   * @deprecated It is always 1, because a duration is recorded for every call.
-   * @hidden
-   */
-  sampleTimes(): number {
-    return 1;
   }
 }
 

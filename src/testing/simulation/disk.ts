@@ -33,7 +33,7 @@ export class SimulatedDisk {
   /**
    * Number of crashes and kills so far. Files that were opened before the last one belong to a dead process: their
    * operations do nothing and never complete.
-   * @deprecated Internal. @hidden
+   * @internal
    */
   life = 0;
 
@@ -103,7 +103,7 @@ export class SimulatedDisk {
 
   /**
    * Calls `run` after an operation's latency, unless a crash or kill has ended the process `life` by then.
-   * @deprecated Internal. @hidden
+   * @internal
    */
   schedule(life: number, run: () => void): void {
     if (life !== this.life) return;
@@ -116,7 +116,7 @@ export class SimulatedDisk {
     });
   }
 
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   hasRoomFor(bytes: number): boolean {
     return bytes <= 0 || this.usedBytes + bytes <= this.capacityBytes;
   }

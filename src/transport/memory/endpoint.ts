@@ -45,7 +45,7 @@ export class MemoryEndpoint implements NodeEndpoint, MemoryConnectionHost {
   readonly address: SocketAddress;
   readonly identity: PeerIdentity;
   readonly counters = new EndpointCounters();
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly network: EndpointNetwork;
   /** @internal */
   readonly stack: ProtocolStack;
@@ -58,7 +58,7 @@ export class MemoryEndpoint implements NodeEndpoint, MemoryConnectionHost {
   private closed = false;
   /** On the network's clock. */
   private pausedMs: number | undefined;
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   denied: ReadonlySet<string> = new Set();
 
   constructor(network: EndpointNetwork, address: SocketAddress, options: MemoryEndpointOptions, ticketKey: Uint8Array) {
@@ -145,7 +145,7 @@ export class MemoryEndpoint implements NodeEndpoint, MemoryConnectionHost {
     this.network.remove(this);
   }
 
-  /** A datagram of another protocol has arrived. @deprecated Internal. @hidden */
+  /** A datagram of another protocol has arrived. @internal */
   receiveForeign(bytes: Uint8Array, from: SocketAddress): void {
     this.stack.receiveDatagram(() => this.readForeign(bytes, from));
   }
@@ -160,7 +160,7 @@ export class MemoryEndpoint implements NodeEndpoint, MemoryConnectionHost {
     this.foreign.receive(bytes, from);
   }
 
-  /** A client's hello has arrived. @deprecated Internal. @hidden */
+  /** A client's hello has arrived. @internal */
   receiveHello(client: MemoryConnection, hello: ClientHello): void {
     // The kernel accepts a TCP connection, even if the process is paused.
     if (client.protocol === 'tcp') client.isAnswered = true;
@@ -208,24 +208,24 @@ export class MemoryEndpoint implements NodeEndpoint, MemoryConnectionHost {
     }
   }
 
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   defer(run: () => void): void {
     if (this.process === undefined) this.network.defer(run);
     else this.process.defer(run);
   }
 
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   whenRead(run: () => void): void {
     if (this.process === undefined) run();
     else this.process.receive(run);
   }
 
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   get isServing(): boolean {
     return this.acceptHandler !== undefined;
   }
 
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   ended(connection: MemoryConnection): void {
     this.live.delete(connection);
   }
@@ -242,7 +242,7 @@ export class MemoryEndpoint implements NodeEndpoint, MemoryConnectionHost {
     this.network.datagram(this.address, to, bytes);
   }
 
-  /** The connections with the endpoint at `remote`. @deprecated Internal. @hidden */
+  /** The connections with the endpoint at `remote`. @internal */
   *connectionsTo(remote: SocketAddress): Iterable<MemoryConnection> {
     for (const connection of this.live) if (addressKey(connection.remote) === addressKey(remote)) yield connection;
   }

@@ -23,7 +23,7 @@ export class MemoryNetwork {
   readonly options: MemoryNetworkOptions;
   /**
    * Calls a function in the next step of a simulated clock or, with a real clock, the next event-loop iteration.
-   * @deprecated Internal. @hidden
+   * @internal
    */
   readonly defer: (run: () => void) => void;
   private readonly endpoints = new Map<string, MemoryEndpoint>();
@@ -89,7 +89,7 @@ export class MemoryNetwork {
 
   /**
    * Opens the path of one side of a connection to the other side. Call `closePath` when the connection has ended.
-   * @deprecated Internal. @hidden
+   * @internal
    */
   openPath(from: SocketAddress, to: SocketAddress): MemoryPath {
     const { latencyMs, extraDelayMs = () => 0, resendDelayMs = () => 0 } = this.options;
@@ -102,7 +102,7 @@ export class MemoryNetwork {
     return path;
   }
 
-  /** Packets in flight still arrive, but are not retransmitted after a partition. @deprecated Internal. @hidden */
+  /** Packets in flight still arrive, but are not retransmitted after a partition. @internal */
   closePath(from: SocketAddress, to: SocketAddress, path: MemoryPath): void {
     const name = pathName(from, to);
     const others = this.paths.get(name);
@@ -112,7 +112,7 @@ export class MemoryNetwork {
 
   /**
    * Delivers a datagram of another protocol, subject to partitions and `datagramLossRate`.
-   * @deprecated Internal. @hidden
+   * @internal
    */
   datagram(from: SocketAddress, name: SocketAddress, bytes: Uint8Array): void {
     const to = this.resolve(name);
@@ -132,7 +132,7 @@ export class MemoryNetwork {
   /**
    * Delivers a client's first flight to whichever endpoint has the address on arrival. Until a server reads it, it is
    * retransmitted with exponential backoff, as in QUIC (RFC 9002, section 6.2).
-   * @deprecated Internal. @hidden
+   * @internal
    */
   hello(client: MemoryConnection, hello: ClientHello, pauseMs = FIRST_TIMEOUT_MS): void {
     if (client.state === 'closed') return;
@@ -152,7 +152,7 @@ export class MemoryNetwork {
   /**
    * Sends a client a stateless reset, if an endpoint is listening at its peer's address. Otherwise the client
    * retransmits its packet, and may be reset then.
-   * @deprecated Internal. @hidden
+   * @internal
    */
   reset(client: MemoryConnection, pauseMs = PROBE_MS): void {
     if (this.options.resets === false) return;
@@ -161,12 +161,12 @@ export class MemoryNetwork {
     else client.retransmitLater(pauseMs, () => this.reset(client, 2 * pauseMs));
   }
 
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   resolve({ host, port }: SocketAddress): SocketAddress {
     return { host: this.options.resolve?.(host) ?? host, port };
   }
 
-  /** Frees the address of an endpoint. @deprecated Internal. @hidden */
+  /** Frees the address of an endpoint. @internal */
   remove(endpoint: MemoryEndpoint): void {
     const key = addressKey(endpoint.address);
     if (this.endpoints.get(key) === endpoint) this.endpoints.delete(key);

@@ -93,38 +93,38 @@ export async function createQuicEndpoint(options: QuicEndpointOptions): Promise<
  */
 export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implements NodeEndpoint, QuicConnectionHost {
   readonly engine: EngineName;
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly backdatesPackets: boolean;
   /** The `longPackets` option, with `auto` resolved. */
   readonly longPackets: Exclude<TransportOptions['longPackets'], 'auto'>;
   readonly address: SocketAddress;
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly socket: DatagramSocket;
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly batch: DatagramBatch;
   readonly options: TransportOptions;
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly sessions: SessionCache;
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly scheduler: SendSchedulerFactory;
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly peerCosts: PeerCosts;
   /** @internal */
   readonly followUps: FollowUpContext | undefined;
   /** @internal */
   readonly handshakeBuffers = new BufferBudget(LIMITS.handshakesSharedBytesMax);
   private readonly isBulk: boolean;
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly certificates: PeerCertificates = this.tls.certificates;
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly inbox: DatagramInbox<QuicConnection>;
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly lateAcks: DelayedAcks;
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly garbage: YoungCollector | undefined;
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly receiveBuffer = Buffer.allocUnsafeSlow(RECEIVE_BUFFER_BYTES);
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly burstBytes: number;
   private readonly addressSockets: AddressSockets;
   private readonly promotions = new Promotions(this.live);
@@ -204,22 +204,22 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
     return this.foreign.open(receive, options);
   }
 
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   schedule(connection: QuicConnection): void {
     this.runQueue.add(connection);
   }
 
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   waitForSocket(connection: QuicConnection): void {
     this.runQueue.addBlocked(connection);
   }
 
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   accept(connection: Connection): ConnectionHandler | undefined {
     return this.acceptHandler?.(connection);
   }
 
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   refusePeer({ peer }: QuicConnection): void {
     if (peer === undefined || this.peerCosts.isRefused(peer.fingerprint)) return;
     this.peerCosts.refuse(peer.fingerprint);
@@ -230,14 +230,14 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
     this.checkCertificates();
   }
 
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   ended(connection: QuicConnection): void {
     this.live.delete(connection);
     this.firstFlights.delete(connection);
     this.acceptor.onHandshakeEnd(connection);
   }
 
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   forget(connection: QuicConnection): void {
     this.routes.delete(connection);
   }

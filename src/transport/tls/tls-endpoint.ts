@@ -27,9 +27,9 @@ export abstract class TlsEndpoint<Tls extends EndpointCredentials, Live extends 
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly budget: LoopBudget;
-  /** @deprecated Internal. @hidden */
+  /** @internal */
   readonly buffers: BufferBudget;
   /** @internal */
   readonly tls: Tls;

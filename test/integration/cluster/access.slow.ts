@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { expect } from 'chai';
+import type { AuditEntry } from '../../../src/entries/admin.js';
 import {
-  type AuditEntry,
   type Cluster,
   type ClusterClient,
   defineService,

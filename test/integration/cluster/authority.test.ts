@@ -1,16 +1,13 @@
 import { expect } from 'chai';
+import { systemClock, systemRandom } from '../../../src/entries/system.js';
+import { ClassScheduler, createQuicEndpoint, RpcChannel } from '../../../src/entries/transport.js';
 import {
-  ClassScheduler,
   type Cluster,
-  createQuicEndpoint,
   Director,
   type FlotillaError,
   type NodeRole,
   parseAddress,
-  RpcChannel,
   silentLogger,
-  systemClock,
-  systemRandom,
   Worker,
 } from '../../../src/index.js';
 import { RegistryService } from '../../../src/registry/index.js';

@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { expect } from 'chai';
+import { connectWorkerRegistry } from '../../../src/entries/balancing.js';
+import { createMemorySessionStore } from '../../../src/entries/transport.js';
 import {
   type Cluster,
   type ClusterCallOptions,
   type ClusterClient,
-  connectWorkerRegistry,
-  createMemorySessionStore,
   defineService,
   formatAddress,
   implement,

@@ -22,7 +22,7 @@ const files = implement(Files, {
 const PART_BYTES = 250_000;
 
 describe('a transfer', () => {
-  for (const isolation of ['streams', 'sockets', 'threads'] as const) {
+  for (const isolation of ['streams', 'sockets'] as const) {
     it(`arrives intact with network.isolation "${isolation}"`, async () => {
       await using cluster = await Cluster.local({ network: { isolation }, workers: 1, services: [files] });
       const client = await cluster.client();

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
-import { connectDirectors, defineService, implement, RpcError, unary } from '../../../src/index.js';
+import { connectDirectors } from '../../../src/entries/admin.js';
+import { defineService, implement, RpcError, unary } from '../../../src/index.js';
 import { Cluster } from '../../../src/local-cluster.js';
 
 const Work = defineService('work', {

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { reachAll } from '../../../src/admin/index.js';
-import { Cluster, connectDirectors, formatAddress } from '../../../src/index.js';
+import { connectDirectors } from '../../../src/entries/admin.js';
+import { Cluster, formatAddress } from '../../../src/index.js';
 import { implementNodeService, type NodeReporter } from '../../../src/node/index.js';
 import { ChannelPool } from '../../../src/rpc/index.js';
 import { MemoryWorld } from '../rpc/world.js';

@@ -1,6 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
+import { restoreBackup, verifyBackup } from '../../../src/entries/admin.js';
 import * as api from '../../../src/index.js';
 import { CapturedCluster, type CapturedClusterOptions } from '../../compat/captured-cluster.js';
 import { restoredCapture, unpackedCapture } from '../../compat/captured-files.js';
@@ -27,7 +28,7 @@ async function run(
 }
 
 async function expectOpen(cluster: CapturedCluster): Promise<void> {
-  api.verifyBackup(await cluster.backup('client'));
+  verifyBackup(await cluster.backup('client'));
   const rules = await (await cluster.admin('client')).accessRules();
   expect(rules.all).to.deep.include({ who: 'client:*', rights: [...STRICT, 'administer'] });
   expect(rules.may({ role: 'client', id: 'etcd' }, 'administer'), 'without a certificate').to.equal(false);
@@ -55,7 +56,7 @@ async function takeSnapshot({ director }: CapturedCluster, dataDir: string): Pro
 
 async function restoredFrom(dataDir: string): Promise<string> {
   const restored = temporaryDirectory();
-  await run(dataDir, async (cluster) => await api.restoreBackup(await cluster.backup('operator'), restored));
+  await run(dataDir, async (cluster) => await restoreBackup(await cluster.backup('operator'), restored));
   return restored;
 }
 

@@ -2,15 +2,8 @@ import { type IncomingMessage, request as plainRequest } from 'node:http';
 import { type RequestOptions, request as tlsRequest } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { expect } from 'chai';
-import {
-  type AuditEntry,
-  ClusterClient,
-  connectDirectors,
-  Director,
-  type DirectorOptions,
-  formatAddress,
-  silentLogger,
-} from '../../../src/index.js';
+import { type AuditEntry, connectDirectors } from '../../../src/entries/admin.js';
+import { ClusterClient, Director, type DirectorOptions, formatAddress, silentLogger } from '../../../src/index.js';
 import { type Jobs, jobs } from '../../../src/jobs/index.js';
 import { testTls } from '../../support/certs.js';
 

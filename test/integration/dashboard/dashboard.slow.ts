@@ -4,16 +4,8 @@ import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
 import { expect } from 'chai';
 import type { ClusterHistory, ClusterSnapshot, KeysPage } from '../../../src/dashboard/snapshot.js';
-import {
-  type AuditEntry,
-  ClusterClient,
-  connectDirectors,
-  Director,
-  type DirectorOptions,
-  readiness,
-  silentLogger,
-  Worker,
-} from '../../../src/index.js';
+import { type AuditEntry, connectDirectors } from '../../../src/entries/admin.js';
+import { ClusterClient, Director, type DirectorOptions, readiness, silentLogger, Worker } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
 import { testTls } from '../../support/certs.js';
 

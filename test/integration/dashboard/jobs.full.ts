@@ -3,9 +3,9 @@ import { get } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { expect } from 'chai';
 import * as v from 'valibot';
+import { connectDirectors } from '../../../src/entries/admin.js';
 import {
   ClusterClient,
-  connectDirectors,
   Director,
   type DirectorOptions,
   defineService,

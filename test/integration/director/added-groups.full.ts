@@ -1,13 +1,8 @@
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import {
-  type ClusterAdmin,
-  type Director,
-  type DirectorOptions,
-  formatAddress,
-  type RpcError,
-} from '../../../src/index.js';
+import type { ClusterAdmin } from '../../../src/entries/admin.js';
+import { type Director, type DirectorOptions, formatAddress, type RpcError } from '../../../src/index.js';
 import { ListMachine } from '../../support/list-machine.js';
 import { codeOf, Directors } from './directors.js';
 

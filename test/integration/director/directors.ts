@@ -1,11 +1,9 @@
 import { join } from 'node:path';
+import { type ClusterAdmin, connectDirectors, type DirectorClient } from '../../../src/entries/admin.js';
+import { DevelopmentCa } from '../../../src/entries/certs.js';
 import {
-  type ClusterAdmin,
   ClusterClient,
-  connectDirectors,
-  DevelopmentCa,
   Director,
-  type DirectorClient,
   type DirectorOptions,
   type FlotillaError,
   formatAddress,

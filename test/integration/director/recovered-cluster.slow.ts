@@ -1,7 +1,8 @@
 import { rm } from 'node:fs/promises';
 import { expect } from 'chai';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
-import { type Director, formatAddress, recoverCluster } from '../../../src/index.js';
+import { recoverCluster } from '../../../src/entries/admin.js';
+import { type Director, formatAddress } from '../../../src/index.js';
 import { codeOf, Directors } from './directors.js';
 
 describe('the survivor of a lost majority', () => {

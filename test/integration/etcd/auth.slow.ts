@@ -3,7 +3,8 @@ import { InterceptingCall, type Interceptor } from '@grpc/grpc-js';
 import { expect } from 'chai';
 import { silentLogger } from '../../../src/base/index.js';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
-import { type AuditEntry, ClusterClient, Director, formatAddress } from '../../../src/index.js';
+import type { AuditEntry } from '../../../src/entries/admin.js';
+import { ClusterClient, Director, formatAddress } from '../../../src/index.js';
 import { pemFor } from '../transport/quic/support.js';
 import { EtcdClient, type RangeReply } from './etcd-client.js';
 

@@ -1,7 +1,8 @@
 import type { EventEmitter } from 'node:events';
 import { request } from 'node:https';
 import { expect } from 'chai';
-import { type AuditEntry, ClusterClient, type Director, formatAddress } from '../../../src/index.js';
+import type { AuditEntry } from '../../../src/entries/admin.js';
+import { ClusterClient, type Director, formatAddress } from '../../../src/index.js';
 import { pemFor } from '../transport/quic/support.js';
 import type { EtcdClient } from './etcd-client.js';
 import { startGateway } from './gateway.js';

@@ -49,27 +49,6 @@ describe('the HTTP endpoint', () => {
     expect(metrics.body).to.include('\nflotilla_up 1\n');
   });
 
-  it('serves a renamed metric under its deprecated name too, with the same value and no labels', async () => {
-    const { body } = await get('/metrics');
-    expect(body).to.include('\nflotilla_raft_network_messages_sent_total 7\n');
-    expect(body).to.include(
-      '# HELP flotilla_messages_sent_total Deprecated: use flotilla_raft_network_messages_sent_total.\n' +
-        '# TYPE flotilla_messages_sent_total counter\nflotilla_messages_sent_total 7\n',
-    );
-    expect(body, 'a counter of the RPC server has this name').to.not.include('flotilla_violations_total');
-  });
-
-  it('serves the deprecated process metrics in bytes and seconds', async () => {
-    const cpuSeconds = (): number => (process.cpuUsage().user + process.cpuUsage().system) / 1e6;
-    const before = { cpu: cpuSeconds(), uptime: process.uptime() };
-    const { body } = await get('/metrics');
-    const read = (name: string): number => Number(new RegExp(`^${name} (.*)`, 'm').exec(body)?.[1]);
-    expect(read('flotilla_process_cpu_seconds_total')).to.be.within(before.cpu, cpuSeconds());
-    expect(read('flotilla_process_uptime_seconds')).to.be.within(before.uptime, process.uptime());
-    expect(read('flotilla_process_resident_memory_bytes') / read('process_resident_memory_bytes')).to.be.within(0.5, 2);
-    expect(body.match(/^# HELP flotilla_process_\w+ Deprecated: use /gm)).to.have.length(3);
-  });
-
   it('responds despite any number of idle connections or partial requests', async () => {
     const [host, port] = endpoint.address.split(':');
     const open = async (text: string): Promise<Socket> => {

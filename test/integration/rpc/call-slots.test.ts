@@ -63,23 +63,6 @@ describe('the call slots of a server', () => {
     return world.channel({ endpoint: world.network.createEndpoint({ identity }), identity, retry });
   }
 
-  it('are limited for each connection by the deprecated connectionCallsMax, except for the cluster’s own calls', async () => {
-    serve({ connectionCallsMax: 2 });
-    const channel = channelAs('worker', 'w2');
-    const jobs = serviceClient(Jobs, channel);
-    const waiting = [jobs.wait(null), jobs.news([1])[Symbol.asyncIterator]().next()];
-    await world.until('two calls', () => world.rpc.inFlight === 2);
-    await world.pass(10);
-    const error = await world.run(failureOf(jobs.quick(1)));
-    expect(error).to.include({ reason: 'OVERLOADED' });
-    expect(error.message).to.include('connectionCallsMax (2)');
-    expect(await world.run(serviceClient(Renewals, channel).quick(2))).to.equal(2);
-    expect(await world.run(serviceClient(Jobs, channelAs('worker', 'w2')).quick(3))).to.equal(3);
-    gate.open('done');
-    await world.run(Promise.all(waiting));
-    expect(await world.run(jobs.quick(4))).to.equal(4);
-  });
-
   it('are not taken by calls that were opened and never send their message', async () => {
     serve({ concurrentCallsMax: 20, callsPerPeerMax: 20 });
     const attacker = await RawClient.greet(world);

@@ -3,7 +3,9 @@
  * client and an etcd client. Its arguments are the certificate directory, both addresses of a director and an
  * `HonestPace`. It answers each message with the results since the previous one.
  */
-import { ClusterClient, ensureNodeCertificate, LatencyHistogram } from '../../../src/index.js';
+
+import { LatencyHistogram } from '../../../src/entries/transport.js';
+import { ClusterClient, ensureNodeCertificate } from '../../../src/index.js';
 import { EtcdClient } from '../../integration/etcd/etcd-client.js';
 
 export interface HonestReport {

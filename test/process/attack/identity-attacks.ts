@@ -1,7 +1,7 @@
 /** Impersonation attacks by the holder of one certificate. */
 import { createHmac } from 'node:crypto';
 import { nodeId, RpcError, type SocketAddress } from '../../../src/base/index.js';
-import { systemClock } from '../../../src/index.js';
+import { systemClock } from '../../../src/entries/system.js';
 import type { KvCommand, SessionStamp } from '../../../src/metadata/protocol/command.js';
 import { encodeRequest } from '../../../src/metadata/protocol/command-codec.js';
 import { decodeReply } from '../../../src/metadata/protocol/reply-codec.js';

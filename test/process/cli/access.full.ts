@@ -2,7 +2,8 @@ import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { type AuditEntry, ensureNodeCertificate } from '../../../src/index.js';
+import type { AuditEntry } from '../../../src/entries/admin.js';
+import { ensureNodeCertificate } from '../../../src/index.js';
 import { type Outcome, Sandbox, type Started, until } from './flotilla.js';
 
 describe('permissions, from the command line', () => {

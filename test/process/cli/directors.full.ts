@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import type { GroupMember } from '../../../src/index.js';
+import type { GroupMember } from '../../../src/entries/admin.js';
 import { Directors, SteadyWriter } from './directors.js';
 import { Sandbox, until } from './flotilla.js';
 import { FAILOVER_TIMEOUTS } from './timeouts.js';

@@ -1,13 +1,8 @@
 /** Director processes, and a client in the test process that writes continuously. */
 import { join } from 'node:path';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
-import {
-  connectDirectors,
-  type DirectorClient,
-  ensureNodeCertificate,
-  type GroupStatus,
-  type Metadata,
-} from '../../../src/index.js';
+import { connectDirectors, type DirectorClient, type GroupStatus } from '../../../src/entries/admin.js';
+import { ensureNodeCertificate, type Metadata } from '../../../src/index.js';
 import { type Outcome, Sandbox, type Started } from './flotilla.js';
 
 /** The directors of one cluster by id, each with its own address and data directory. */

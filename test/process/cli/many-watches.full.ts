@@ -1,10 +1,6 @@
 import { expect } from 'chai';
-import {
-  connectDirectors,
-  type DirectorClient,
-  ensureNodeCertificate,
-  type MetadataWatch,
-} from '../../../src/index.js';
+import { connectDirectors, type DirectorClient } from '../../../src/entries/admin.js';
+import { ensureNodeCertificate, type MetadataWatch } from '../../../src/index.js';
 import { Directors } from './directors.js';
 import { Sandbox, until } from './flotilla.js';
 import { PRODUCTION_TIMEOUTS } from './timeouts.js';

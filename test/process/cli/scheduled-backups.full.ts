@@ -1,7 +1,7 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import type { ClusterStatus } from '../../../src/index.js';
+import type { ClusterStatus } from '../../../src/entries/admin.js';
 import { Directors } from './directors.js';
 import { Sandbox } from './flotilla.js';
 import { FAILOVER_TIMEOUTS } from './timeouts.js';

@@ -3,7 +3,8 @@ import { mkdirSync, readFileSync, rmSync, statfsSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
-import { ClusterClient, DevelopmentCa, ensureNodeCertificate, Worker } from '../../../src/index.js';
+import { DevelopmentCa } from '../../../src/entries/certs.js';
+import { ClusterClient, ensureNodeCertificate, Worker } from '../../../src/index.js';
 import { skip } from '../../support/skip.js';
 import { Network } from '../chaos/network.js';
 import { Sandbox, type Started, until } from './flotilla.js';

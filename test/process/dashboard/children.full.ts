@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { initCertificates } from '../../../src/certs/index.js';
+import { connectDirectors } from '../../../src/entries/admin.js';
 import {
   ClusterClient,
-  connectDirectors,
   Director,
   defineService,
   ensureNodeCertificate,

@@ -1,8 +1,9 @@
 /** Runs on each host of the address matrix. It starts and uses nodes as its parent asks, and reports their warnings. */
+
+import { connectDirectors } from '../../../src/entries/admin.js';
 import {
   ClusterClient,
   type ClusterClientOptions,
-  connectDirectors,
   Director,
   type DirectorOptions,
   defineService,

@@ -7,7 +7,6 @@ import { build } from 'esbuild';
 import { temporaryDirectory } from '../../support/certs.js';
 import { PRINT_LOADED_ETCD } from '../etcd/loaded-code.js';
 import { ROOT } from '../examples/program.js';
-import { deprecatedNames } from './deprecated-names.js';
 import { passedWithFakeTimers } from './fake-timers/run.js';
 import {
   expectListed,
@@ -424,26 +423,6 @@ describe('the npm package', () => {
     expect(await installed.node('subpaths.cjs')).to.equal('true\n'.repeat(SUBPATHS.length));
   });
 
-  for (const extension of ['mts', 'cts']) {
-    it(`shows the aliases in its root as deprecated in a .${extension} file, and no name of a subpath`, () => {
-      const struckThrough = (text: string): string[] => {
-        installed.write(`names.${extension}`, text);
-        return deprecatedNames(join(installed.folder, `names.${extension}`));
-      };
-      const moved = SUBPATHS.map((path) => ({ path, names: exportedNames(`src/entries/${path}.ts`) }));
-      const root = exportedNames('src/index.ts');
-      const shared = ['ensureNodeCertificate', 'NodeCertificateFiles', 'NodeCertificateOptions'];
-      const aliases = moved
-        .flatMap(({ names }) => names)
-        .filter((name) => root.includes(name) && !shared.includes(name));
-      expect(struckThrough(`import { ${root} } from 'flotilla-rpc';`)).to.deep.equal(
-        [...aliases, 'formatInitializedFile', 'PRESET_TEXTS', 'workerCertificateId'].sort(),
-      );
-      const imports = moved.map(({ path, names }) => `import { ${names} } from 'flotilla-rpc/${path}';`);
-      expect(struckThrough(imports.join('\n'))).to.deep.equal([]);
-    });
-  }
-
   it('has tracing, which reports what to install if OpenTelemetry is missing', async () => {
     installed.write('traces.mjs', "import { tracing } from 'flotilla-rpc/tracing';console.log(typeof tracing());");
     installed.write('traces.cjs', "console.log(typeof require('flotilla-rpc/tracing').tracing());");
@@ -489,7 +468,7 @@ describe('the npm package', () => {
   });
 });
 
-function exportedNames(path: string): string[] {
+function _exportedNames(path: string): string[] {
   return [...read(path).matchAll(/^export (?:type )?\{([^}]*)\}/gm)].flatMap(
     ([, list = '']) => list.match(/\w+(?=,|\s*$)/g) ?? [],
   );

@@ -3,7 +3,8 @@ import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
-import { DevelopmentCa, type DirectorOptions } from '../../../src/index.js';
+import { DevelopmentCa } from '../../../src/entries/certs.js';
+import type { DirectorOptions } from '../../../src/index.js';
 import { temporaryDirectory } from '../../support/certs.js';
 import type { Question } from './director-process.js';
 

@@ -11,7 +11,7 @@ const TRANSPORTS: Readonly<Record<string, Options>> = { QUIC: {}, TCP: { transpo
 /** The lowest share selects the minimum budget, which a machine with 1 GiB has by default. That holds up to 187 GiB. */
 const SMALL_NODES = { bufferMemoryShare: 0.001 };
 
-/** `sockets` is the default isolation, and `threads` is an alias of it. */
+/** `sockets` is the default isolation. */
 const NETWORKS: Readonly<Record<string, NonNullable<Options['network']>>> = {
   'default options': {},
   'isolation by streams': { isolation: 'streams' },

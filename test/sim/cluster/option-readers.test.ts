@@ -46,7 +46,6 @@ class ObservedCluster {
     const ofDirector = recordReads(forDirector.settings, reads.director);
     // `Director.start` passes it to the on-disk log.
     expect(ofDirector.raft.persistence.segmentBytes).to.be.above(0);
-    expect(ofDirector.raft.persistence.journal).to.equal(false);
     // Only the etcd gateway reads them, which needs a real socket; see test/integration/etcd/settings.test.ts.
     expect(Object.values(ofDirector.metadata.etcd)).to.have.length(3);
     const atDirector = this.runtime('director', 7401, ofDirector);
@@ -132,9 +131,7 @@ describe('the options page', () => {
         // Sockets receive all their options as one object. A test with real sockets checks which ones they read.
         return !RESOLVED.has(key) && (readers.includes(role as OptionRole) || key.startsWith('transport.'));
       });
-      // The deprecated `factor` of a backoff exists only in the options of an `RpcChannel`.
-      const read = [...reads].filter((key) => !key.endsWith('.factor'));
-      expect(read.sort(), role).to.deep.equal(promised.map(({ key }) => key).sort());
+      expect([...reads].sort(), role).to.deep.equal(promised.map(({ key }) => key).sort());
     }
   });
 

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import type { Survey } from '../../../src/admin/index.js';
 import { formatVerdict, problemsOf, warningsOf } from '../../../src/admin/index.js';
 import { RpcError } from '../../../src/base/index.js';
-import type { ClusterMember, ClusterStatus, GroupMember, GroupStatus } from '../../../src/index.js';
+import type { ClusterMember, ClusterStatus, GroupMember, GroupStatus } from '../../../src/entries/admin.js';
 
 const WALL_MS = 1_000_000_000;
 const DAY_MS = 86_400_000;

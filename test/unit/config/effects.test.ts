@@ -49,7 +49,7 @@ function partsOf(settings: Settings): unknown {
       raft.read,
       raft.foundingTimeoutMs,
     ],
-    log: [raft.persistence.segmentBytes, raft.persistence.journal],
+    log: [raft.persistence.segmentBytes],
     directors: ['flotilla.metadata.read', 'flotilla.registry.watch', 'flotilla.raft.link', 'a.b'].map(
       directorCompression(settings),
     ),

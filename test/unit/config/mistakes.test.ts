@@ -11,12 +11,6 @@ describe('combinations of options that are mistakes', () => {
     expect(tight).to.include('three heartbeats');
   });
 
-  it('include the deprecated journal, which is accepted', () => {
-    expect(mistakes({ raft: { persistence: { journal: true } } })).to.deep.equal([
-      'raft.persistence.journal is deprecated and has no effect: remove it',
-    ]);
-  });
-
   it('are in no preset, and not in the defaults', () => {
     for (const preset of [undefined, ...PRESET_NAMES])
       expect(mistakes(mergeOptions(preset, undefined))).to.deep.equal([]);

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import type { NamedGroup } from '../../../src/director/groups/director-groups.js';
 import { workMetrics } from '../../../src/director/groups/work-metrics.js';
 import { directorMetrics } from '../../../src/director/metrics.js';
-import type { ClusterStatus, GroupStatus } from '../../../src/index.js';
+import type { ClusterStatus, GroupStatus } from '../../../src/entries/admin.js';
 import { commonMetrics, type NodeRuntime } from '../../../src/node/index.js';
 import { countersOf } from '../../../src/observability/index.js';
 import { GroupCounters, GroupDurations, newLeadershipCounts } from '../../../src/raft/group/counters.js';

@@ -12,11 +12,6 @@ describe('backoffMs', () => {
       }),
     );
   });
-
-  it('grows by the given factor', () => {
-    const pauses = [0, 1, 2, 3].map((attempt) => backoffMs({ baseMs: 10, maxMs: 200, factor: 3 }, attempt, 0));
-    expect(pauses).to.deep.equal([5, 15, 45, 100]);
-  });
 });
 
 describe('RetryBudget', () => {

@@ -4,11 +4,11 @@ import tls from 'node:tls';
 import { expect } from 'chai';
 import { fallbacksOf, formatTransports } from '../../../../src/admin/index.js';
 import { freePorts } from '../../../../src/cli/supervise/free-ports.js';
+import { connectDirectors } from '../../../../src/entries/admin.js';
+import { DevelopmentCa } from '../../../../src/entries/certs.js';
 import {
   ClusterClient,
   clientStream,
-  connectDirectors,
-  DevelopmentCa,
   Director,
   type DirectorOptions,
   defineService,

@@ -1,11 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import { expect } from 'chai';
 import { silentLogger } from '../../../../src/base/index.js';
+import type * as transportApi from '../../../../src/entries/transport.js';
 import type { QuicEndpointOptions } from '../../../../src/node/standalone.js';
 import { systemClock, systemRandom } from '../../../../src/system/index.js';
 import { createMemorySessionStore, type SessionStore } from '../../../../src/transport/index.js';
 import type { QuicEndpoint } from '../../../../src/transport/quic/index.js';
-import { type Api, buildOf, hasCommit, RELEASES } from '../../../compat/releases.js';
+import { buildOf, hasCommit, RELEASES } from '../../../compat/releases.js';
 import { skip } from '../../../support/skip.js';
 import { contractWith } from './contract.js';
 import {
@@ -34,7 +35,7 @@ async function open(kind: string, role: 'worker' | 'client', options: Partial<Qu
   if (kind === 'addon' || kind === 'matrixai') {
     return await endpoint(role, role, { ...options, transport: { ...transport, engine: kind } });
   }
-  const api: Api = await import(buildOf(RELEASES[kind] as string).api);
+  const api: typeof transportApi = await import(buildOf(RELEASES[kind] as string).api);
   const made = await api.createQuicEndpoint({
     listen: { host: '127.0.0.1', port: 0 },
     tls: await pemFor(role, role),

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { formatTop, LiveScreen, NodeRows } from '../../../../src/cli/commands/top.js';
-import { type NodeAnswer, type NodeStats, RpcError } from '../../../../src/index.js';
+import type { NodeAnswer, NodeStats } from '../../../../src/entries/admin.js';
+import { RpcError } from '../../../../src/index.js';
 
 const NONE = { count: 0, p50Ms: 0, p99Ms: 0 };
 const IDLE = { inFlight: 0, started: 0, failed: 0, handlerMs: NONE, recentHandlerMs: NONE };
