@@ -5,12 +5,12 @@ import {
   formatAddress,
   IdleTimer,
   type Logger,
+  processHealth,
   type Random,
   RpcError,
   type SocketAddress,
   sameAddress,
   showsConnectionLimit,
-  starvationFactor,
   type Timer,
   waitAtMost,
 } from '../base/index.js';
@@ -136,7 +136,7 @@ export class AccessFollower {
       channel.onSilence(sinceMs);
     };
     const carrier = new CallCarrier(channel);
-    const idle = new IdleTimer(clock, SILENCE_MS_MAX * starvationFactor(clock), onSilence, () => carrier.heardMs);
+    const idle = new IdleTimer(clock, processHealth(clock).scale(SILENCE_MS_MAX), onSilence, () => carrier.heardMs);
     // Only a starting node is in a hurry. Later, a new handshake every second would add to the load of a slow director.
     const first = control.state === undefined ? watchAnswer(channel, clock) : undefined;
     const moving = this.restartOnMove(address);

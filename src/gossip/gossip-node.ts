@@ -8,11 +8,11 @@ import {
   type Logger,
   type NodeId,
   type NodeRole,
+  processHealth,
   type Random,
   RpcError,
   type SocketAddress,
   sameAddress,
-  starvationFactor,
 } from '../base/index.js';
 import { countersOf, type Metric, single } from '../observability/index.js';
 import type { ChannelPool, Implementation } from '../rpc/index.js';
@@ -269,7 +269,7 @@ export class GossipNode {
 
   private tick(): void {
     if (this.isClosed) return;
-    this.core.tick(this.clock.nowMs(), starvationFactor(this.clock));
+    this.core.tick(this.clock.nowMs(), processHealth(this.clock).starvationFactor);
     this.pump();
   }
 

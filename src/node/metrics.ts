@@ -1,4 +1,4 @@
-import { chainExpiry, type LoopMeter, starvationFactor } from '../base/index.js';
+import { chainExpiry, type LoopMeter, processHealth } from '../base/index.js';
 import { countersOf, durations, type Metric, type Sample, single } from '../observability/index.js';
 import type { MethodLatency } from '../rpc/index.js';
 import type { BufferBudget, NodeEndpoint, TrafficClass } from '../transport/index.js';
@@ -16,7 +16,7 @@ export function commonMetrics(runtime: NodeRuntime, role: string): Metric[] {
     }),
     ...certificateMetrics(endpoint),
     ...loopMetrics(loop, clock.nowMs()),
-    single('gauge', 'cpu_starvation_factor', STARVATION_HELP, starvationFactor(clock)),
+    single('gauge', 'cpu_starvation_factor', STARVATION_HELP, processHealth(clock).starvationFactor),
     ...bufferMetrics(runtime.buffers),
     ...transportMetrics(endpoint),
     ...endpointMetrics(endpoint, bulkEndpoint),

@@ -1,4 +1,4 @@
-import { type Clock, isStarved, LIMITS, loopBudget } from '../base/index.js';
+import { type Clock, LIMITS, loopBudget, processHealth } from '../base/index.js';
 
 /** Returns the queue of the event loop that uses this clock. All its sockets and both protocols share it. */
 export function handshakeQueue(clock: Clock): HandshakeQueue {
@@ -35,7 +35,7 @@ export class HandshakeQueue {
    * one would waste the work done for it.
    */
   private get isSlow(): boolean {
-    return this.isBehind || isStarved(this.clock);
+    return this.isBehind || processHealth(this.clock).isStarved;
   }
 
   private get isBehind(): boolean {

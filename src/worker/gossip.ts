@@ -7,10 +7,10 @@ import {
   linkSignals,
   type NodeId,
   pause,
+  processHealth,
   RpcError,
   type SocketAddress,
   sameAddress,
-  starvationFactor,
   unmapIpv4,
 } from '../base/index.js';
 import { type GossipSettings, gossipNodeOptions } from '../config/index.js';
@@ -127,7 +127,7 @@ export class WorkerGossip {
   }
 
   private get askTimeoutMs(): number {
-    return Math.round(ASK_TIMEOUT_MS * starvationFactor(this.deps.runtime.clock));
+    return Math.round(processHealth(this.deps.runtime.clock).scale(ASK_TIMEOUT_MS));
   }
 
   private async run(): Promise<void> {

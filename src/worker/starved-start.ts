@@ -1,4 +1,4 @@
-import { type Clock, isStarved } from '../base/index.js';
+import { type Clock, processHealth } from '../base/index.js';
 
 /**
  * Decides whether a starting worker saves handshakes instead of time. If it is starved of CPU, many others are probably
@@ -21,7 +21,7 @@ export class StarvedStart {
 
   readonly isPatient = (): boolean => {
     if (this.needsGossip || !this.mayWait()) return false;
-    this.wasStarved ||= isStarved(this.clock);
+    this.wasStarved ||= processHealth(this.clock).isStarved;
     return this.wasStarved;
   };
 

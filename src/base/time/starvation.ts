@@ -1,42 +1,30 @@
 import type { Clock, SchedulerTimes } from './clock.js';
 
 /**
- * The factor by which a process stretches its retries and its waits for peers, because it is starved of CPU. It is 1
+ * Measures the factor by which a process stretches its retries and its waits for peers, because it is starved of CPU. It is 1
  * until the event loop waits for a core more than {@link TOLERATED_RATIO} times as long as it runs, and at most
- * {@link FACTOR_MAX}.
+ * {@link FACTOR_MAX}. It rises quickly and falls slowly, because stretching removes the starvation that it reacts to.
  *
  * The scheduler gives each process the same share. If many nodes on one machine wait for a director there, their retries
  * therefore take the time that it needs to answer them. Timer lag does not reveal that, because short callbacks still run
  * within a few milliseconds.
  */
-export function starvationFactor(clock: Pick<Clock, 'nowMs' | 'schedulerTimes'>): number {
-  if (clock.schedulerTimes === undefined) return 1;
-  const nowMs = clock.nowMs();
-  let meter = meters.get(clock);
-  // A test may replace the timers, and the time then goes backwards.
-  if (meter === undefined || nowMs < meter.sampledMs) {
-    meter = new StarvationMeter();
-    meters.set(clock, meter);
-  }
-  if (nowMs - meter.sampledMs >= SAMPLE_MS) meter.add(clock.schedulerTimes(), nowMs);
-  return meter.factor;
-}
-
-/** Whether a process is so starved of CPU that it avoids handshakes, even if recovering from a failure then takes longer. */
-export function isStarved(clock: Clock): boolean {
-  return starvationFactor(clock) >= 2;
-}
-
-/** The factor rises quickly and falls slowly, because stretching removes the starvation that it reacts to. */
-class StarvationMeter {
-  factor = 1;
-  sampledMs = Number.NEGATIVE_INFINITY;
+export class StarvationMeter {
+  private factor = 1;
+  private sampledMs = Number.NEGATIVE_INFINITY;
   private totals: SchedulerTimes = { runMs: 0, waitMs: 0 };
   /** Sums in which older samples count less. */
   private runMs = 0;
   private waitMs = 0;
 
-  add(totals: SchedulerTimes = this.totals, nowMs: number): void {
+  read(clock: Pick<Clock, 'nowMs' | 'schedulerTimes'>): number {
+    if (clock.schedulerTimes === undefined) return 1;
+    const nowMs = clock.nowMs();
+    if (nowMs - this.sampledMs >= SAMPLE_MS) this.add(clock.schedulerTimes(), nowMs);
+    return this.factor;
+  }
+
+  private add(totals: SchedulerTimes = this.totals, nowMs: number): void {
     const elapsedMs = nowMs - this.sampledMs;
     const weight = 2 ** (-elapsedMs / SAMPLE_HALF_LIFE_MS);
     // After a long time without a sample, most of the new one is old too.
@@ -59,5 +47,3 @@ const RUN_MS_MIN = 15;
 const SAMPLE_MS = 500;
 const SAMPLE_HALF_LIFE_MS = 2_000;
 const FACTOR_HALF_LIFE_MS = 10_000;
-
-const meters = new WeakMap<object, StarvationMeter>();

@@ -1,6 +1,7 @@
 import { deferred } from '../deferred.js';
 import { type AbortSource, offAbort, onAbort } from '../linked-signals.js';
 import { type Clock, LIVENESS_TIMER, type Timer } from './clock.js';
+import { STALL_MS } from './process-health.js';
 
 /** Resolves after `delayMs`, or immediately when `signal` is aborted. Does not keep the process alive. */
 export function pause(clock: Clock, delayMs: number, signal?: AbortSource): Promise<void> {
@@ -73,7 +74,5 @@ export function stallTolerantTimer(
   return { cancel: () => timer.cancel() };
 }
 
-/** A timer that is later than this indicates that the process was paused or starved of CPU. */
-export const STALL_MS = 100;
 /** Time to read data that arrived during a stall. */
 export const READ_GRACE_MS = 5;

@@ -1,4 +1,4 @@
-import { type Clock, LIVENESS_TIMER, type Logger, RpcError, starvationFactor, type Timer } from '../../base/index.js';
+import { type Clock, LIVENESS_TIMER, type Logger, processHealth, RpcError, type Timer } from '../../base/index.js';
 import type { ClusterTime } from '../machine/cluster-time.js';
 import type { KvMachine } from '../machine/kv-machine.js';
 import type { KvCommand } from '../protocol/command.js';
@@ -62,7 +62,7 @@ export class LeaseExpirer {
   /** In cluster time. At a starved leader, renewals that were sent in time may still be waiting in its queues. */
   private get nextExpiryMs(): number {
     const { machine, clock } = this.deps;
-    return machine.nextLeaseExpiryMs + STALL_MS * (starvationFactor(clock) - 1);
+    return machine.nextLeaseExpiryMs + processHealth(clock).scale(STALL_MS) - STALL_MS;
   }
 
   private arm(time: ClusterTime): void {
@@ -157,7 +157,7 @@ export class LeaseExpirer {
   }
 
   private get graceUntilMs(): number {
-    return this.graceSinceMs + HOLD_MS * starvationFactor(this.deps.clock);
+    return this.graceSinceMs + processHealth(this.deps.clock).scale(HOLD_MS);
   }
 }
 

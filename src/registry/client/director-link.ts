@@ -1,4 +1,4 @@
-import { formatAddress, Prng, type SocketAddress, sameAddress, starvationFactor } from '../../base/index.js';
+import { formatAddress, Prng, processHealth, type SocketAddress, sameAddress } from '../../base/index.js';
 import type { NodeChannel } from '../../rpc/index.js';
 import { DirectorLocator, type LocatorDependencies } from './director-locator.js';
 import { anyDirectorAt } from './director-probe-race.js';
@@ -52,7 +52,7 @@ export class DirectorLink {
    * of that of another address.
    */
   askFirst(director: SocketAddress, request: DirectorRequest): Promise<DirectorAnswer> {
-    const waitMs = FIRST_ANSWER_MS * starvationFactor(this.deps.clock);
+    const waitMs = processHealth(this.deps.clock).scale(FIRST_ANSWER_MS);
     return this.run({ ...request, candidates: [director], hedgeMs: waitMs, searchMs: waitMs });
   }
 

@@ -3,9 +3,9 @@ import {
   deferred,
   formatAddress,
   operationError,
+  processHealth,
   type RpcError,
   type SocketAddress,
-  starvationFactor,
   type Timer,
 } from '../../base/index.js';
 import { type ChannelPool, type ChannelTarget, methodRef } from '../../rpc/index.js';
@@ -105,7 +105,7 @@ export class DirectorProbeRace {
 
   private after(delayMs: number, step: () => void): Timer {
     const { clock } = this.options;
-    return clock.setTimer(delayMs * starvationFactor(clock), step, { unref: true });
+    return clock.setTimer(processHealth(clock).scale(delayMs), step, { unref: true });
   }
 
   private get attemptDelayMs(): number {
@@ -127,7 +127,7 @@ export class DirectorProbeRace {
   private async probe(address: SocketAddress): Promise<void> {
     const { channels, clock, failures, isSequential } = this.options;
     const usualMs = Math.min(Math.max(1, failures) * PROBE_TIMEOUT_MS, PROBE_TIMEOUT_MS_MAX);
-    const stretchedMs = (isSequential ? PROBE_TIMEOUT_MS_MAX : usualMs) * Math.floor(starvationFactor(clock));
+    const stretchedMs = Math.round(processHealth(clock).scale(isSequential ? PROBE_TIMEOUT_MS_MAX : usualMs));
     const timeoutMs = Math.min(stretchedMs, SINGLE_DIRECTOR_MS);
     // A director that refuses the connection is retried soon. The channel's backoff may be longer than a worker's
     // lease.

@@ -4,9 +4,9 @@ import {
   isPermanentRejection,
   type Logger,
   pause,
+  processHealth,
   RpcError,
   type SocketAddress,
-  starvationFactor,
   type Timer,
   waitAtMost,
 } from '../../base/index.js';
@@ -219,7 +219,7 @@ export class Registration {
 
   private async register(found: SocketAddress | undefined): Promise<void> {
     // Only a director that was ready is worth a longer wait.
-    const prepareMs = PREPARE_MS * (this.directors.hasFoundReady ? starvationFactor(this.deps.clock) : 1);
+    const prepareMs = this.directors.hasFoundReady ? processHealth(this.deps.clock).scale(PREPARE_MS) : PREPARE_MS;
     await this.deps.prepare?.(Math.min(prepareMs, (this.leaseMs ?? Number.POSITIVE_INFINITY) / 3));
     if (!this.isActive) throw RpcError.of('CLOSED', 'the worker was closed');
     this.isChanged = false;
@@ -260,7 +260,7 @@ export class Registration {
    */
   private countDelay(): void {
     const { clock } = this.deps;
-    const limitMs = STARVED_LAG_MS * (starvationFactor(clock) - 1);
+    const limitMs = processHealth(clock).scale(STARVED_LAG_MS) - STARVED_LAG_MS;
     this.lateMs = Math.max(this.lateMs, Math.min(clock.nowMs() - this.renewAtMs, limitMs));
   }
 
@@ -334,7 +334,7 @@ export class Registration {
     const maxMs = Math.min(reconnect.maxMs, (this.leaseMs ?? Number.POSITIVE_INFINITY) * renewRatio);
     // Without that limit, the pause grows more slowly, so that a worker that starts before its directors soon finds them.
     const step = this.leaseMs === undefined ? Math.floor(attempt / this.directors.size) : attempt;
-    const baseMs = reconnect.baseMs * starvationFactor(clock);
+    const baseMs = processHealth(clock).scale(reconnect.baseMs);
     const pauseMs = backoffMs({ ...reconnect, baseMs, maxMs }, step, random.float());
     // The other worker may be this worker's predecessor, which is about to leave.
     const isWaiting = this.error?.reason === 'WORKER_ID_IN_USE';

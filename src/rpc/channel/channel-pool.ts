@@ -1,4 +1,4 @@
-import { type Clock, formatAddress, isStarved, type Timer } from '../../base/index.js';
+import { type Clock, formatAddress, processHealth, type Timer } from '../../base/index.js';
 import type { CallOptions, ChannelTarget, MethodRef, NodeChannel, OpenChannel } from '../caller.js';
 import { watchAnswer } from '../silence.js';
 
@@ -127,7 +127,7 @@ export class ChannelPool {
       void channel.drain().finally(() => this.draining.delete(channel));
     };
     // The channel would reconnect for nobody.
-    const isWasteful = shared.channel.state === 'unavailable' && isStarved(this.clock);
+    const isWasteful = shared.channel.state === 'unavailable' && processHealth(this.clock).isStarved;
     shared.idle = this.clock.setTimer(isWasteful ? 0 : IDLE_MS, close, { unref: true });
   }
 }

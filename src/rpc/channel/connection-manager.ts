@@ -1,8 +1,8 @@
 import {
   CLOSE_CODES,
+  processHealth,
   showsConnectionLimit,
   showsSlowPeer,
-  starvationFactor,
   type Timer,
   unmapIpv4,
 } from '../../base/index.js';
@@ -538,7 +538,7 @@ export class ConnectionManager implements ConnectionOwner {
     if (state === 'open') return nowMs - heardMs >= silenceMs + this.dialer.patienceMs(target.address);
     if (dial.isAnswered || nowMs < dial.overdueMs) return false;
     const longestMs = Math.max(HANDSHAKE_MS, reconnect.maxMs);
-    return nowMs - heardMs >= Math.min(HANDSHAKE_MS * 2 ** this.attempt, longestMs) * starvationFactor(clock);
+    return nowMs - heardMs >= processHealth(clock).scale(Math.min(HANDSHAKE_MS * 2 ** this.attempt, longestMs));
   }
 
   private rotate(): void {

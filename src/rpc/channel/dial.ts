@@ -1,6 +1,6 @@
 import {
   type Clock,
-  isStarved,
+  processHealth,
   type SocketAddress,
   STALL_MS,
   stallTolerantTimer,
@@ -41,7 +41,7 @@ export class Dial {
     this.overdueMs = this.startedMs + patienceMs + OVERDUE_MS;
     this.watchForPauses(clock);
     const isWorthWaiting = (): boolean =>
-      (isBehind || isStarved(clock)) && this.isAnswered && clock.nowMs() - this.startedMs < WAIT_MS_MAX;
+      (isBehind || processHealth(clock).isStarved) && this.isAnswered && clock.nowMs() - this.startedMs < WAIT_MS_MAX;
     this.handshake = this.startHandshake({ patienceMs, isWorthWaiting });
   }
 

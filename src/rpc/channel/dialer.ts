@@ -1,4 +1,4 @@
-import { DeadlineTimer, formatAddress, type SocketAddress, showsSlowPeer, starvationFactor } from '../../base/index.js';
+import { DeadlineTimer, formatAddress, processHealth, type SocketAddress, showsSlowPeer } from '../../base/index.js';
 import type { CloseReason } from '../../transport/index.js';
 import type { Dial } from './dial.js';
 import { type PaceOptions, PeerPace } from './peer-pace.js';
@@ -110,7 +110,7 @@ export class Dialer {
 
   /** A starved node expects a delay before it has any answer. */
   private readonly nodeDelayMs = (): number =>
-    Math.max(this.observedDelayMs, STARVED_DELAY_MS * (starvationFactor(this.options.clock) - 1));
+    Math.max(this.observedDelayMs, processHealth(this.options.clock).scale(STARVED_DELAY_MS) - STARVED_DELAY_MS);
 
   private admit(): void {
     const nowMs = this.options.clock.nowMs();

@@ -3,9 +3,9 @@ import {
   certifies,
   connectionLimitMessage,
   LIMITS,
+  processHealth,
   RpcError,
   stallTolerantTimer,
-  starvationFactor,
   type Timer,
 } from '../../base/index.js';
 import {
@@ -71,7 +71,7 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
     this.onEnd = onClosed;
     this.heartbeats = new Heartbeats(server.clock, () => this.sendEmpty(FRAME.HEARTBEAT));
     this.probes = new DelayProbes(server.clock);
-    const helloTimeoutMs = server.limits.helloTimeoutMs * starvationFactor(server.clock);
+    const helloTimeoutMs = processHealth(server.clock).scale(server.limits.helloTimeoutMs);
     this.helloTimer = stallTolerantTimer(server.clock.forHandshakes?.() ?? server.clock, helloTimeoutMs, () =>
       connection.close(CLOSE_CODES.PROTOCOL_VIOLATION, 'timed out waiting for the hello'),
     );

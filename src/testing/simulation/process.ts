@@ -1,4 +1,4 @@
-import { assert, type Clock, type Timer } from '../../base/index.js';
+import { assert, type Clock, forgetProcessHealth, type Timer } from '../../base/index.js';
 import type { SimulatedClock } from './clock.js';
 
 export interface SimulatedProcessOptions {
@@ -128,6 +128,7 @@ export class SimulatedProcess implements Clock {
   /** Kills the process, like SIGKILL. A new process may reuse this object. */
   kill(): void {
     this.generation += 1;
+    forgetProcessHealth(this);
     this.timers = 0;
     this.dueTimers.length = 0;
     this.arrived.length = 0;

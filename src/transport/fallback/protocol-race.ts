@@ -3,11 +3,11 @@ import {
   type Clock,
   messageOf,
   type PeerIdentity,
+  processHealth,
   SLOW_TCP_PEER,
   type SocketAddress,
   showsSlowPeer,
   stallTolerantTimer,
-  starvationFactor,
   type Timer,
 } from '../../base/index.js';
 import { queueMicrotask } from '../../system/index.js';
@@ -369,7 +369,7 @@ export class ProtocolRace implements Connection {
  * has answered after `delayMs` may have a backlog of datagrams too.
  */
 function quicGraceMs(delayMs: number, clock: Clock): number {
-  const shortestMs = QUIC_GRACE_MS_MIN + QUIC_GRACE_MS_STARVED * (starvationFactor(clock) - 1);
+  const shortestMs = QUIC_GRACE_MS_MIN + processHealth(clock).scale(QUIC_GRACE_MS_STARVED) - QUIC_GRACE_MS_STARVED;
   return Math.min(Math.max(shortestMs, 2 * (delayMs - TCP_DELAY_MS)), QUIC_GRACE_MS_MAX);
 }
 

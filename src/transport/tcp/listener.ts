@@ -5,8 +5,8 @@ import {
   CLOSE_CODES,
   FlotillaError,
   formatAddress,
-  isStarved,
   type PeerIdentity,
+  processHealth,
   type SocketAddress,
 } from '../../base/index.js';
 import { certificateRejected, closedLocally } from '../close-reasons.js';
@@ -96,7 +96,7 @@ export class TcpListener {
    * may be flooded with datagrams, and TCP is then the better choice.
    */
   private get mayBeFlooded(): boolean {
-    return this.host.isServing && !isStarved(this.context.clock);
+    return this.host.isServing && !processHealth(this.context.clock).isStarved;
   }
 
   /** The answer means that a QUIC handshake would have been answered too, so it waits while this node starts or is behind. */

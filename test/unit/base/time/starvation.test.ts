@@ -1,14 +1,14 @@
 import { expect } from 'chai';
-import { starvationFactor } from '../../../../src/base/index.js';
+import { processHealth } from '../../../../src/base/index.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 import { reportContention } from './contention.js';
 
 async function factorAfter(clock: SimulatedClock, seconds: number): Promise<number> {
   for (let second = 0; second < seconds; second += 1) {
-    starvationFactor(clock);
+    processHealth(clock).scale(1);
     await clock.advance(1_000);
   }
-  return starvationFactor(clock);
+  return processHealth(clock).starvationFactor;
 }
 
 describe('the starvation factor', () => {
