@@ -39,7 +39,7 @@ export function claimKey(prefix: string, shard: number): string {
 
 /**
  * A byte with the format, from format 2 on the version as a uint32, and then the state as a message. Each state gets the lowest
- * format that holds it, so that earlier releases can read it.
+ * format that holds it, because format 1 is 4 bytes shorter.
  *
  * @throws RpcError `OUTPUT_INVALID` for a value that no message can hold
  */

@@ -50,7 +50,7 @@ export async function startEtcd(
 }
 
 /**
- * etcd leases need commands that older directors do not support. A new cluster raises its feature level shortly after
+ * etcd leases need commands above level 1. A new cluster raises its feature level shortly after
  * it starts, so this waits briefly for that.
  */
 async function waitForFeatureLevel({ metadata }: ClusterRuntime, clock: Clock): Promise<void> {

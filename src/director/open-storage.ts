@@ -89,7 +89,7 @@ export interface DataDirectory {
 
 /**
  * Opens the storage of a director on a disk. The data directory contains `node.json`, `LOCK`, `initial.backup`,
- * `resumption.json`, `groups/N/log` and `groups/N/snapshots`. A `journal` of Flotilla 0.2.0 is replayed first.
+ * `resumption.json`, `groups/N/log` and `groups/N/snapshots`. A `journal` is replayed first.
  *
  * @throws as {@link openStorage}
  */
@@ -158,6 +158,6 @@ const PART_BYTES = 2 ** 20;
 const RECORD = 'node.json';
 const RESUMPTION = 'resumption.json';
 const RECORD_VERSION = 1;
-/** Marks a directory whose journal may hold writes, so that Flotilla 0.1.0, which cannot replay them, rejects it. */
+/** Marks a directory whose journal may hold writes. */
 const RECORD_VERSION_WITH_JOURNAL = 2;
 const INITIAL_BACKUP = 'initial.backup';

@@ -29,7 +29,7 @@ export interface GroupStores {
 
 export interface InitialState {
   readonly checksum: string;
-  /** The version of Flotilla that made the backup; `undefined` for 0.1.0. */
+  /** The version of Flotilla that made the backup; `undefined` if its header has none. */
   readonly release: string | undefined;
   /** The chunks of a snapshot of the metadata machine. */
   chunks(): AsyncIterable<Uint8Array>;

@@ -65,7 +65,7 @@ export function joinTimetables(earlier: readonly EarlierTimetable[] | undefined,
   }, current);
 }
 
-/** The inverse of `Timetable.text`; `undefined` for an expression that an earlier release misread. */
+/** The inverse of `Timetable.text`; `undefined` for a stored expression that is not valid. */
 function parseTimetable(text: string): Timetable | undefined {
   const [, expression, timeZone = ''] = /^(.*) \((.*)\)$/s.exec(text) ?? [];
   try {

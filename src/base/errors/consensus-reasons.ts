@@ -235,7 +235,7 @@ export const CONSENSUS_REASONS = {
     code: 'ALREADY_EXISTS',
     ...FINAL_REJECTION,
     meaning:
-      "a child's id belongs to a job with another input, to one whose input is unknown because it succeeded before 0.6.0, or to a protected one",
+      "a child's id belongs to a job with another input, to one whose stored record has no digest of its input, or to a protected one",
     remedy:
       "set `matchBy: 'id'` if the id alone names the work; to do the work again, give the child another id or remove that job",
   },

@@ -91,8 +91,8 @@ export class AccessRecords {
   }
 
   /**
-   * Lets the administrators of a 0.1.0 cluster keep their permissions. Idempotent. Call it before this director publishes its
-   * record, which may overwrite the last record of 0.1.0 and lets the feature level rise.
+   * Lets the administrators of a cluster at command level 1 keep their permissions. Idempotent. Call it before this director
+   * publishes its record, which may overwrite the last record with that level and lets the feature level rise.
    *
    * @throws RpcError as `MetadataStore.execute` and `ReplicatedGroup.readBarrier`
    */
@@ -150,10 +150,10 @@ export class AccessRecords {
   }
 
   /**
-   * Stores {@link INHERITED_RULE} if the data comes from 0.1.0: a director of that release is in the directory, or the
-   * cluster was bootstrapped from a 0.1.0 backup. This happens once per cluster, so a rule that was removed stays
-   * removed, and it never replaces a rule. The transaction uses only commands of level 1, which directors of 0.1.0
-   * apply too.
+   * Stores {@link INHERITED_RULE} if the data was written without access rules: a director's record has command level 1,
+   * or the cluster was bootstrapped from a backup without `release`. This happens once per cluster, so a rule that was
+   * removed stays removed, and it never replaces a rule. The transaction uses only commands of level 1, because the
+   * cluster is still at that level.
    */
   private async storeInheritedRule(): Promise<void> {
     const { metadata, directory, storage } = this.deps;
@@ -175,7 +175,7 @@ export class AccessRecords {
     await metadata.group.readBarrier('linearizable');
   }
 
-  /** With `operators`, 0.1.0 has the same administrators as the installed rules. */
+  /** With `operators`, command level 1 has the same administrators as the installed rules. */
   private get mayStillInherit(): boolean {
     return !this.hasInherited && this.deps.operators === undefined && this.deps.metadata.machine.level === 1;
   }
@@ -229,9 +229,9 @@ const DENIED_PREFIX = ACCESS_KEYS.denied.from;
  * nothing.
  */
 const INHERITED_KEY = `${RESERVED_PREFIX}inherited/access`;
-/** The permissions that Flotilla 0.1.0, which has no access rules, gives to every client unless `operators` is set. */
+/** The permissions of every client at command level 1, which has no access rules, unless `operators` is set. */
 const INHERITED_RULE: AccessRule = { who: 'client:*', rights: [...CLIENT_PERMISSIONS, ADMINISTER] };
 const ANONYMOUS_RULE: AccessRule = { who: 'client:etcd', rights: CLIENT_PERMISSIONS };
 const OPEN_TO_ALL =
-  'every client certificate administers this cluster, as in Flotilla 0.1.0; to leave that to the operator certificate, run ' +
+  'every client certificate administers this cluster, as it did before the cluster had access rules; to leave that to the operator certificate, run ' +
   "`flotilla access set 'client:*' --reset --as operator`";

@@ -23,7 +23,7 @@ export interface BackupHeader {
   readonly clusterId: string;
   /** The revision of the metadata when the backup was made. */
   readonly revision: number;
-  /** The version of Flotilla that made the backup. Missing in backups of versions before 0.2.0. */
+  /** The version of Flotilla that made the backup. Missing in backups of command level 1. */
   readonly release?: string | undefined;
 }
 

@@ -143,7 +143,7 @@ export class Duplicates {
     for (const { job } of shared) this.table.families.share(job, nameOf(peer), account);
   }
 
-  /** Parents that share a child on purpose must finish across an upgrade. */
+  /** Job records 1 and 2 have no digest of the input. Parents that share such a child on purpose must still finish. */
   private decideForUnknownInput(job: JobEntry, record: JobRecord, attempt: ParentAttempt): Decision {
     if (!mayReadRoot(attempt.parent, protectionOfRoot(job, record), this.deps.access))
       return this.conflict(job, attempt, PROTECTED_WARNING);
@@ -257,4 +257,4 @@ const PROTECTED_WARNING =
 const REPEATED_WORK_WARNING =
   "a child that is not idempotent and has succeeded runs again, because its parent was removed and has submitted it with another input: set matchBy: 'id' if the id alone names the work";
 const UNKNOWN_INPUT_WARNING =
-  'a parent shares a job that has succeeded under Flotilla 0.5.0 or earlier, so their inputs cannot be compared';
+  'a parent shares a succeeded job whose record has no digest of its input, so their inputs cannot be compared';

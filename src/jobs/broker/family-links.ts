@@ -13,7 +13,7 @@ export class ParentLinks<Job extends Relative<Job>> {
   readonly submission: Submission;
   /** `undefined` after the job was deleted. */
   job: Job | undefined;
-  /** The job's own, and after its deletion that of its root. Unknown if a 0.5.0 leader has deleted it. */
+  /** The job's own, and after its deletion that of its root. Unknown if no key of a deleted parent holds it. */
   protection: Protection | undefined;
   /** Includes the jobs that it shares with other parents. */
   readonly children = new Set<Job>();

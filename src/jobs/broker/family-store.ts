@@ -43,7 +43,7 @@ export class FamilyStore {
     this.clock = clock;
   }
 
-  /** Links the loaded jobs. A 0.5.0 leader does not maintain these keys, so this deletes those that are out of date. */
+  /** Links the loaded jobs. The writers of job record 2 did not maintain these keys, so this deletes those that are out of date. */
   async load(links: ReadonlyMap<JobEntry, StoredParent>): Promise<void> {
     const { journal } = this.jobs;
     const deleted = new Map<string, Parent[]>();
@@ -206,7 +206,6 @@ interface Share {
 interface StoredShare {
   readonly job: Submission;
   readonly by: Submission | string;
-  /** A 0.6.0 leader ignores it. */
   readonly isBlind?: true;
   readonly account: Account;
 }
@@ -217,7 +216,7 @@ interface StoredDeletedParent {
   readonly wasRemoved: boolean;
 }
 
-/** A 0.5.0 leader has stored no stamp, but the child of an earlier submission was started before this one existed. */
+/** The writers of job record 2 stored no stamp, but the child of an earlier submission was started before this one existed. */
 function refersTo({ stamp, sinceMs }: StoredParent, parent: Submission): boolean {
   return stamp === undefined ? sinceMs >= parent.submittedAtMs : stamp === stampOf(parent);
 }

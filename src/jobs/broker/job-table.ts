@@ -256,7 +256,7 @@ export class JobTable {
     await this.journal.scan(RETENTION_PREFIX, ({ key, value }) => {
       const { retention, settings } = this.queueOf(key.slice(RETENTION_PREFIX.length), '');
       const rules = fromBytes(value) as [RetentionRule, ...RetentionRule[]];
-      // A 0.5.0 leader changes only the settings.
+      // The writers of job record 2 changed only the settings, which leaves the rules out of date.
       if (haveSameLimits(rules[0], settings)) retention.setRules(rules);
       else this.journal.set([key, undefined]);
     });

@@ -1,7 +1,7 @@
 /**
  * A job record is a message with an array. Each format appends its number and further fields to those of the previous one.
- * Older directors ignore them, so they can still lead during a rolling upgrade or after a rollback. A format that they must
- * not read has to raise the first of these numbers instead.
+ * A reader ignores the fields that it does not know, so it can still lead during a rolling upgrade or after a rollback. A format
+ * that it must not read has to raise the first of these numbers instead.
  */
 import { unsupportedFormat } from '../../base/index.js';
 import type { Headers } from '../../rpc/index.js';

@@ -92,7 +92,7 @@ export interface StoredParent extends JobRef {
   /** When the parent was submitted or last restarted, and its failures since. */
   readonly sinceMs: number;
   readonly failures: number;
-  /** Which submission of the parent it was; see {@link stampOf}. A 0.5.0 leader keeps this and the next fields, but sets none. */
+  /** Which submission of the parent it was; see {@link stampOf}. The writers of job record 2 set neither this nor the next fields. */
   readonly stamp?: string | undefined;
   /** Set if the job was submitted without a parent. */
   readonly isAdopted?: boolean | undefined;

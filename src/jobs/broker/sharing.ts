@@ -33,7 +33,7 @@ export function mayShareById(parent: Parent, job: JobEntry, record: JobRecord, a
   return hasEnded && missingPermission(record, client) === undefined;
 }
 
-/** `undefined` if a 0.5.0 leader has deleted the root. */
+/** `undefined` if the root was deleted without leaving its protection, as by the writers of job record 2. */
 function clientOf({ root: { protection } }: Parent, access: AccessPolicy): CallingPeer | undefined {
   return protection && new CallingPeer(identityOf(protection.submitter), access);
 }

@@ -160,8 +160,8 @@ export function checkOps(state: KvState, ops: readonly TxnOp[], isUser: boolean,
   const isNew = ops.some(isNewOp);
   for (const op of ops) {
     if (op.type === 'put') {
-      // Only the first error is reported. For operations that older versions support, a missing lease is reported last,
-      // as they do.
+      // Only the first error is reported. For operations of command level 1, a missing lease is reported last,
+      // so that stored entries replay with the same result.
       if (isNew && op.lease !== 0) state.leases.find(op.lease, isUser);
       added += op.key.length + op.value.length + keptBytes(state, op);
       if (op.lease !== 0 && op.keepsLease !== true) leased = countLease(leased, op.lease);

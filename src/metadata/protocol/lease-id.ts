@@ -28,8 +28,8 @@ export function drawLeaseId(owner: LeaseOwner, random: Random): number {
 
 /**
  * Whether `owner` may use a lease. Smaller ids, which the state machine assigns sequentially, have no owner: those of
- * the cluster, which users cannot use anyway, and those that were granted while the cluster had a director of an older
- * version.
+ * the cluster, which users cannot use anyway, and those that were granted at a command level without owned
+ * leases.
  */
 export function mayUseLease(lease: number, owner: LeaseOwner): boolean {
   return !isOwnedLease(lease) || ownerOfLease(lease) === owner;

@@ -27,7 +27,7 @@ export interface DirectorRecord {
   readonly address: SocketAddress;
   readonly bulkPort: number | undefined;
   readonly version: string;
-  /** The highest metadata command level that it can apply. Records of older versions omit it, which means 1. */
+  /** The highest metadata command level that it can apply. A stored record without it has level 1. */
   readonly commandLevel: number;
   /** The URL for etcd clients, if it serves them. */
   readonly etcd?: string | undefined;

@@ -16,7 +16,7 @@ export interface DataDirLockOptions {
 /**
  * Locks a data directory for this process. The kernel holds the lock, on the file `LOCK.kernel`, so it is released when
  * the process exits and works across containers. The file `LOCK` names the process. It excludes processes that the
- * kernel lock does not cover: releases up to 0.2.0, installations and file systems without such locks, and other
+ * kernel lock does not cover: those whose `LOCK` lacks `hasKernelLock`, file systems without such locks, and other
  * machines.
  */
 export class DataDirLock {

@@ -101,8 +101,8 @@ async function isLocal(directory: string): Promise<boolean> {
 }
 
 /**
- * Releases up to 0.2.0 take over the lock of another container with their own host name, even if its process runs. They never take
- * over that of another host.
+ * Part of the stored format of `LOCK`. It keeps out a director that does not know the kernel lock: that one takes over the lock of
+ * another container with its own host name, even if the process runs, but never the lock of another host.
  */
 const HOST_SUFFIX = ' (Flotilla 0.3 or newer)';
 const STARTING_MS = 10_000;

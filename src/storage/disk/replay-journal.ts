@@ -19,7 +19,7 @@ export interface ReplayOptions {
  * Adds to the logs what only the journal has, and empties the journal. Call this before any log is opened. It is safe
  * to run again after a crash: it writes the same bytes to the same offsets.
  *
- * Only Flotilla 0.2.0 writes a journal, with `raft.persistence.journal`. The journal has the format of a log, and its
+ * A journal belongs to `node.json` version 2, and is only ever read. It has the format of a log, and its
  * entries hold acknowledged writes of several groups that may be missing from their segments after a crash.
  *
  * @returns whether the journal ended in an invalid write, see `StoredLog.mayLackEntries`

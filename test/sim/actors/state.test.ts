@@ -87,7 +87,7 @@ function describeState(copyState: 'always' | undefined): void {
     }
   });
 
-  it('holds typed arrays, in a format that 0.3.0 rejects', async () => {
+  it('holds typed arrays, in format 2', async () => {
     const state = { cents: 1, notes: [Float32Array.of(1.5)] };
     await call((wallet) => wallet.save(state));
     expect(await reloaded()).to.deep.equal(state);
