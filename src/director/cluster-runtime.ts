@@ -462,7 +462,7 @@ export class ClusterRuntime {
   }
 
   private makeJobs(): DirectorJobs {
-    const { metadata, guard, registry, liveness, channels, calls, directory, reports } = this;
+    const { metadata, guard, registry, liveness, channels, calls, reports } = this;
     const {
       runtime: { clock, random, logger },
       node,
@@ -470,7 +470,7 @@ export class ClusterRuntime {
       jobBytesMax: bytesMax,
       outlier,
     } = this.deps;
-    const parts = { metadata, guard, registry, liveness, channels, calls, directory, clock, random, logger, outlier };
+    const parts = { metadata, guard, registry, liveness, channels, calls, clock, random, logger, outlier };
     return new DirectorJobs({ ...parts, node, access, bytesMax, reportQueues: (rows) => reports.setJobs(rows) });
   }
 

@@ -1,17 +1,8 @@
 import { isTransient, linkSignals, messageOf, type NodeId, RpcError, type Timer, waitAtMost } from '../base/index.js';
 import type { BrokerDependencies, JobBroker } from '../jobs/broker/index.js';
-import {
-  childrenNeedUpgrade,
-  explainOldDirector,
-  type JobObstacles,
-  type JobOperation,
-  type JobRequest,
-  JobService,
-  upgradeNeeded,
-} from '../jobs/protocol/index.js';
+import { type JobObstacles, type JobOperation, type JobRequest, JobService } from '../jobs/protocol/index.js';
 import { JOB_KEYS, singleKey } from '../metadata/index.js';
 import type { Metric } from '../observability/index.js';
-import type { DirectorDirectory } from '../registry/index.js';
 import {
   type CallContext,
   CallingPeer,
@@ -25,7 +16,6 @@ import type { DirectorCalls } from './director-calls.js';
 export interface DirectorJobsDependencies extends BrokerDependencies {
   readonly node: NodeId;
   readonly calls: DirectorCalls;
-  readonly directory: DirectorDirectory;
 }
 
 /** A director's durable jobs. The leader runs the broker once the cluster has had a job, and the others forward to it. */
@@ -81,8 +71,6 @@ export class DirectorJobs {
     const { metadata, calls, node } = this.deps;
     const { leader = node } = metadata.group.leadership;
     if (leader === node) return await this.serve(request, context);
-    // An older leader would throw an exception for an operation that it does not know.
-    if (request.operation === 'children' && this.directorsBefore(6).includes(leader)) throw childrenNeedUpgrade(leader);
     const { id, role, organizations = [], notAfterMs, fingerprint } = request.peer;
     const forwarded = { ...request, peer: { id, role, organizations, notAfterMs, fingerprint } };
     const isWork = role === 'worker' && (request.operation === 'take' || request.operation === 'report');
@@ -91,7 +79,7 @@ export class DirectorJobs {
     try {
       return await calls.unary(leader, isWork ? FORWARD_WORK : FORWARD, forwarded, { signal, timeoutMs: TIMEOUT_MS });
     } catch (error) {
-      throw term.aborted ? term.reason : explainOldDirector(error);
+      throw term.aborted ? term.reason : error;
     } finally {
       unlink();
     }
@@ -118,7 +106,6 @@ export class DirectorJobs {
       if (!metadata.group.leadership.isLeading || access.may(peer, 'administer') === undefined) {
         throw RpcError.of('NO_LEADER', 'the directors have no leader');
       }
-      if (operation === 'submit') this.rejectOldDirectors();
       // Loading a large backlog can take longer than a lease, so workers keep their claims meanwhile.
       if (
         this.broker === undefined &&
@@ -142,23 +129,7 @@ export class DirectorJobs {
     }
   }
 
-  /** An older director would run no jobs as the leader, and omit them from its backups. */
-  private rejectOldDirectors(): void {
-    const [old] = this.directorsBefore(4);
-    if (old !== undefined) throw upgradeNeeded(old);
-  }
-
-  /** The directors whose release is older than 0.`minor`.0. */
-  private directorsBefore(minor: number): string[] {
-    const isOlder = (version = '0.1.'): boolean => Number(/^0\.(\d+)\./.exec(version)?.[1]) < minor;
-    return this.deps.directory
-      .list()
-      .filter(({ version }) => isOlder(version))
-      .map(({ id }) => id);
-  }
-
   private open(): Promise<JobBroker> {
-    if (!this.areUsed) this.rejectOldDirectors();
     this.opening ??= this.openBroker(this.term.signal);
     return this.opening;
   }

@@ -1,9 +1,8 @@
 import { forEachConcurrently, isRecord, RpcError } from '../base/index.js';
 import { earlierNamesOf, type MethodRef } from '../rpc/index.js';
-import type { JobServiceClient } from './directors.js';
+import { type JobServiceClient, nextUpdate } from './directors.js';
 import type { Job } from './job.js';
 import type { JobSubmission, JobUpdate, SubmitRequest, WaitRequest } from './protocol/messages.js';
-import { JobUpdates } from './updates.js';
 
 /**
  * Chooses among the names of a renamed method. A job stays under the name with which it was stored, and directors do not know that
@@ -43,8 +42,7 @@ export class JobNames {
       },
       wait: async ({ jobs }, options) => {
         const { id, seen } = jobs[0] as WaitRequest['jobs'][number];
-        const updates = new JobUpdates(directors);
-        return [await this.search((method) => updates.next({ method, id }, seen, options?.signal))];
+        return [await this.search((method) => nextUpdate(directors, { method, id, seen }, options?.signal))];
       },
     };
   }

@@ -1,6 +1,5 @@
 import {
   asOperationError,
-  clusterError,
   interruptible,
   linkSignals,
   operationError,
@@ -8,6 +7,7 @@ import {
   RpcError,
   setOrigin,
 } from '../base/index.js';
+import { type JobServiceClient, nextUpdate } from './directors.js';
 import { type JobChildrenOptions, readOptions } from './options.js';
 import { jobFrame } from './protocol/job-frame.js';
 import {
@@ -19,7 +19,6 @@ import {
   unknownJob,
 } from './protocol/messages.js';
 import { isUnsuccessful, type JobAttempt, type JobError, type JobStatus, originOfStored } from './protocol/status.js';
-import type { JobServiceClient, JobUpdates } from './updates.js';
 
 /**
  * The handle of a job, in any process. All methods need the permission to call the job's method, and any that its
@@ -72,7 +71,7 @@ export interface JobWaitOptions {
 /**
  * Returns one page of the jobs that a job has submitted with `parent`, by method and then oldest first.
  *
- * @throws RpcError `JOB_UNKNOWN`, `FORBIDDEN`; the code `FAILED_PRECONDITION` if the leader is older than 0.6.0
+ * @throws RpcError `JOB_UNKNOWN`, `FORBIDDEN`
  */
 export async function childrenOf(job: Job, options?: JobChildrenOptions): Promise<readonly JobStatus[]> {
   // The handle may come from another copy of the package.
@@ -88,21 +87,13 @@ export class JobHandle<Out> implements Job<Out> {
   readonly method: string;
   readonly id: string;
   readonly #service: JobServiceClient;
-  readonly #updates: JobUpdates;
   readonly #isDuplicate: boolean | undefined;
   #stamp: Stamp;
 
-  constructor(
-    { method, id }: JobRef,
-    service: JobServiceClient,
-    updates: JobUpdates,
-    stamp: Stamp,
-    isDuplicate?: boolean,
-  ) {
+  constructor({ method, id }: JobRef, service: JobServiceClient, stamp: Stamp, isDuplicate?: boolean) {
     this.method = method;
     this.id = id;
     this.#service = service;
-    this.#updates = updates;
     this.#isDuplicate = isDuplicate;
     this.#stamp = stamp;
   }
@@ -121,17 +112,13 @@ export class JobHandle<Out> implements Job<Out> {
 
   async input(): Promise<unknown> {
     const update = await this.#service.get({ ...this.#ref(), withInput: true });
-    if (update.input !== undefined) return fromBytes(update.input);
-    if (this.statusOf(update).state === 'succeeded') return undefined;
-    const message = "reading a job's input needs Flotilla 0.5.0 on the leading director";
-    throw asOperationError(clusterError('FAILED_PRECONDITION', message, { maybeExecuted: false }));
+    return this.statusOf(update).state === 'succeeded' ? undefined : fromBytes(update.input as Uint8Array);
   }
 
   async result(options?: JobWaitOptions): Promise<Out> {
     if (this.#stamp === null) throw idConflict(this);
-    return fromBytes(
-      this.outputOf(await this.#updates.next(this.#ref(), undefined, readOptions('wait', options).signal)),
-    ) as Out;
+    const update = await nextUpdate(this.#service, this.#ref(), readOptions('wait', options).signal);
+    return fromBytes(this.outputOf(update)) as Out;
   }
 
   progress(options?: JobWaitOptions): AsyncGenerator<Out, void> {
@@ -144,7 +131,9 @@ export class JobHandle<Out> implements Job<Out> {
     let last: Uint8Array | undefined;
     for (let seen: string | undefined = ''; seen !== undefined; ) {
       const either = linkSignals(signal, left);
-      const update: JobUpdate = await this.#updates.next(this.#ref(), seen, either.signal).finally(either.unlink);
+      const update: JobUpdate = await nextUpdate(this.#service, { ...this.#ref(), seen }, either.signal).finally(
+        either.unlink,
+      );
       const output = this.outputOf(update);
       if (last === undefined || Buffer.compare(last, output) !== 0) yield fromBytes(output) as Out;
       last = output;

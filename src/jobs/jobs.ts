@@ -13,7 +13,7 @@ import {
   type Service,
   withPropagatedHeaders,
 } from '../rpc/index.js';
-import { directorsOf } from './directors.js';
+import { directorsOf, type JobServiceClient } from './directors.js';
 import { IdConflicts } from './id-conflicts.js';
 import { type Job, JobHandle } from './job.js';
 import { JobNames } from './job-names.js';
@@ -30,8 +30,7 @@ import {
 import { JOB_HEADER, parseJobHeader } from './protocol/job-header.js';
 import { areNewIn, type ParentRef, type SubmitRequest } from './protocol/messages.js';
 import type { JobQueueStatus, JobSettings, JobStatus } from './protocol/status.js';
-import { changeJobs, listJobs } from './selection.js';
-import { type JobServiceClient, JobUpdates } from './updates.js';
+import { changeJobs } from './selection.js';
 
 export type {
   JobAttempt,
@@ -62,7 +61,7 @@ export function jobs(client: JobCaller): Jobs {
   const known = BY_CLIENT.get(client);
   if (known !== undefined) return known;
   const directors = directorsOf(client);
-  const shared = { directors, updates: new JobUpdates(directors), conflicts: new IdConflicts(client) };
+  const shared = { directors, conflicts: new IdConflicts(client) };
   const own: Jobs = {
     service: <M extends Methods>(service: Service<M>) => {
       const methods = Object.keys(service.methods).map((name) => [
@@ -150,11 +149,10 @@ export interface JobItem<In> extends JobOptions {
 /** What the job methods of one client share. */
 interface SharedByMethods {
   readonly directors: JobServiceClient;
-  readonly updates: JobUpdates;
   readonly conflicts: IdConflicts;
 }
 
-function jobMethod(ref: MethodRef, { directors, updates, conflicts }: SharedByMethods): JobMethod {
+function jobMethod(ref: MethodRef, { directors, conflicts }: SharedByMethods): JobMethod {
   const { name: method, definition } = ref;
   const names = new JobNames(ref, directors);
   const get = (id: string): Job => {
@@ -162,9 +160,7 @@ function jobMethod(ref: MethodRef, { directors, updates, conflicts }: SharedByMe
       throw operationError('INPUT_INVALID', `the id of a job is a string, not ${typeof id}`);
     const job = { method, id: String(id) };
     const stamp = conflicts.has(job) ? null : undefined;
-    if (!names.isRenamed) return new JobHandle(job, directors, updates, stamp);
-    const { searching } = names;
-    return new JobHandle(job, searching, new JobUpdates(searching), stamp);
+    return new JobHandle(job, names.isRenamed ? names.searching : directors, stamp);
   };
   const submit = async (items: readonly JobItem<unknown>[], options: SubmitOptions | undefined): Promise<Job[]> => {
     if (definition.kind !== 'unary' && definition.kind !== 'serverStream') {
@@ -203,13 +199,7 @@ function jobMethod(ref: MethodRef, { directors, updates, conflicts }: SharedByMe
       const stamps = 'stamps' in reply ? reply.stamps : [];
       return part.jobs.map(({ id }, at) => {
         conflicts.set({ method, id }, stamps[at] === null);
-        return new JobHandle(
-          { method: part.method, id },
-          directors,
-          updates,
-          stamps[at],
-          hasIds && areNew[at] === false,
-        );
+        return new JobHandle({ method: part.method, id }, directors, stamps[at], hasIds && areNew[at] === false);
       });
     };
     return await (names.isRenamed ? names.submit(request, send, signal) : send(request));
@@ -220,7 +210,7 @@ function jobMethod(ref: MethodRef, { directors, updates, conflicts }: SharedByMe
     get,
     all: async (items: Iterable<JobItem<unknown>>, options?: SubmitOptions) =>
       await submit(listOf(items, options), options),
-    list: async (options?: JobListOptions) => await listJobs(directors, { method, ...readOptions('list', options) }),
+    list: async (options?: JobListOptions) => await directors.list({ method, ...readOptions('list', options) }),
     cancelAll: async (selection: JobSelection) =>
       await changeJobs(directors, method, 'cancel', readSelection(selection)),
     retryAll: async (selection: JobSelection) =>
@@ -249,8 +239,7 @@ function listOf(items: Iterable<JobItem<unknown>>, options: SubmitOptions | unde
 /** `undefined` in a direct call. */
 function parentRefOf(context: JobParent | undefined): ParentRef | undefined {
   const header = parseJobHeader(context?.headers[JOB_HEADER]);
-  if (context === undefined || header?.token === undefined) return undefined;
-  return { method: header.method ?? context.method, id: header.id, token: header.token };
+  return header && { method: header.method, id: header.id, token: header.token };
 }
 
 /** A key that is accidentally `undefined` must not select the jobs of all tenants. */

@@ -1,22 +1,8 @@
 /** Operations on the jobs of a method that match a selection. */
 import { LIMITS, operationError, RpcError } from '../base/index.js';
+import type { JobServiceClient } from './directors.js';
 import type { JobSelection } from './options.js';
-import { LIST_LIMIT_DEFAULT, type ListRequest } from './protocol/messages.js';
 import { hasEnded, isUnsuccessful, type JobStatus } from './protocol/status.js';
-import type { JobServiceClient } from './updates.js';
-
-/** Returns one page. A 0.4.0 leader ignores `fairnessKey`, so this filters too, and reads on until the page is full. */
-export async function listJobs(directors: JobServiceClient, request: ListRequest): Promise<readonly JobStatus[]> {
-  const { fairnessKey, limit = LIST_LIMIT_DEFAULT } = request;
-  const found: JobStatus[] = [];
-  let { after } = request;
-  do {
-    const page = await directors.list({ ...request, after });
-    found.push(...page.filter((job) => fairnessKey === undefined || job.fairnessKey === fairnessKey));
-    after = page[limit - 1]?.sequence;
-  } while (after !== undefined && found.length < limit);
-  return found.slice(0, limit);
-}
 
 /** Returns the number of jobs that were changed. A job keeps its sequence, so one that fails again is not retried twice. */
 export async function changeJobs(
@@ -37,7 +23,7 @@ export async function changeJobs(
   let changed = 0;
   let after: number | undefined;
   do {
-    const page = await listJobs(directors, { ...selection, method, after, limit: PAGE_JOBS });
+    const page = await directors.list({ ...selection, method, after, limit: PAGE_JOBS });
     const outcomes = await Promise.allSettled(page.filter(({ state }) => applies(state)).map(change));
     for (const outcome of outcomes) {
       // A job that its handler has reserved for other clients must not block the rest.

@@ -4,14 +4,7 @@ import type { BrokerDependencies } from './dependencies.js';
 import { JobEntry } from './job-queue.js';
 import type { JobTable } from './job-table.js';
 import type { Write } from './journal.js';
-import {
-  type AttemptEnd,
-  cancelled,
-  changesAfter,
-  interruptedByRestore,
-  isIdempotent,
-  isRejection,
-} from './outcomes.js';
+import { type AttemptEnd, cancelled, changesAfter, interruptedByRestore, isIdempotent } from './outcomes.js';
 import type { Placement } from './placement.js';
 import {
   depthOf,
@@ -165,7 +158,7 @@ export class Claims {
       random: this.deps.random.float(),
       declines: entry.declines,
       isParent: this.table.children.has(entry),
-      isOfferedElsewhere: end.type === 'failed' && isRejection(record, end) && this.placement.offerElsewhere(claim),
+      isOfferedElsewhere: end.type === 'failed' && end.isRejected && this.placement.offerElsewhere(claim),
     });
   }
 

@@ -32,7 +32,7 @@ export function changesAfter(record: JobRecord, end: AttemptEnd, circumstances: 
       return { state: 'succeeded', atMs: wallMs, message: end.output, error: undefined, attempts };
     }
     case 'failed': {
-      const outcome = isRejection(record, end) ? 'rejected' : 'failed';
+      const outcome = end.isRejected ? 'rejected' : 'failed';
       const attempts = attemptsWith(record, outcome, wallMs, attemptError(end.error, end.stack));
       return { ...afterFailure(record, end, circumstances), attempts };
     }
@@ -65,14 +65,6 @@ export function errorOf(reason: RpcReason, message: string, maybeExecuted = true
   return { code: REASONS[reason].code, reason, message, maybeExecuted };
 }
 
-/**
- * Whether the worker's schema has rejected the input. A 0.4.0 worker does not say so, and its error may also come from a
- * call that the handler made. Such a job may only go elsewhere if it is idempotent.
- */
-export function isRejection(record: JobRecord, { isRejected, error }: FailureReport): boolean {
-  return isRejected ?? (error.reason === 'INPUT_INVALID' && isIdempotent(record));
-}
-
 export function isIdempotent({ claim }: JobRecord): boolean {
   return claim?.isIdempotent === true;
 }
@@ -103,7 +95,6 @@ function afterFailure(record: JobRecord, report: FailureReport, circumstances: C
   if (isOfferedElsewhere) return { state: 'waiting', error };
 
   const failures = record.failures + 1;
-  // `maybeExecuted` does not count, because a worker of 0.5.0 may have taken it from a call that the handler made.
   if (!isIdempotent(record)) {
     const isInterrupted = error.reason === 'DEADLINE' && report.isUnstarted !== true;
     return { state: isInterrupted ? 'interrupted' : 'failed', atMs: wallMs, failures, error };

@@ -38,7 +38,7 @@ export async function checkInput(
     const { address, id } = worker.record;
     const isAccepted = await channels
       .ask({ address, role: 'worker', id }, ACCEPTS, { method: entry.method, input }, { timeoutMs: TIMEOUT_MS })
-      // Without an answer, as from a 0.4.0 worker, the job waits for a slot.
+      // Without an answer, the job waits for a slot.
       .catch(() => true);
     if (isAccepted !== false || entry.state !== 'waiting' || entry.rejectedBy === undefined) return;
     entry.rejectedBy = [...entry.rejectedBy, worker.name];

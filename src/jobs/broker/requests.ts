@@ -17,9 +17,12 @@ export function checkRequest(operation: JobOperation, input: unknown): CheckedRe
   const { success, output, issues } = v.safeParse(SCHEMAS[operation], input, { abortEarly: true });
   if (success) return { operation, input: output } as CheckedRequest;
   const [{ path, message }] = issues;
-  throw RpcError.of('INPUT_INVALID', `${String(path?.at(-1)?.key ?? 'the request')} ${message.slice(0, 200)}`);
+  const field = String(path?.at(-1)?.key ?? 'the request');
+  throw RpcError.of('INPUT_INVALID', field === 'withStamps' ? OLD_CLIENT : `${field} ${message.slice(0, 200)}`);
 }
 
+const OLD_CLIENT =
+  'this client is too old to submit jobs (it sends no withStamps): upgrade it to Flotilla 0.7.0 or later';
 const YEARS_100_MS = 100 * 365 * 86_400_000;
 
 function number(min: number, max: number, isWhole = false) {
@@ -97,7 +100,7 @@ const report = v.variant('type', [
     retryable: v.boolean(),
     retryAfterMs: v.optional(count),
     stack: v.optional(text(LIMITS.jobStackCharsMax)),
-    isRejected: v.optional(v.boolean()),
+    isRejected: v.boolean(),
     isUnstarted: v.optional(v.boolean()),
     isShared: v.optional(v.boolean()),
     batchSize: v.optional(number(1, Number.MAX_SAFE_INTEGER, true)),
@@ -117,7 +120,7 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
     requestId: v.optional(count),
     copy: v.optional(count),
     parent: v.optional(v.object({ method, id, token })),
-    withStamps: v.optional(v.boolean()),
+    withStamps: v.boolean(),
     matchBy: v.optional(v.picklist(['input', 'id'])),
   }),
   wait: v.object({
@@ -183,9 +186,9 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
   }),
   report: v.object({
     instance: token,
-    sequence: v.optional(count),
+    sequence: count,
     reports: list(report, LIMITS.jobsPerRequestMax),
-    checks: v.optional(list(v.object({ token, permissions }), LIMITS.jobsPerRequestMax)),
+    checks: list(v.object({ token, permissions }), LIMITS.jobsPerRequestMax),
     ready: list(method, LIMITS.jobMethodsMax),
   }),
 };

@@ -4,7 +4,6 @@ import { CHAIN_HEADER, parseFilter } from '../../client/index.js';
 import type { CallPeer, Headers } from '../../rpc/index.js';
 import { JOB_HEADER } from '../protocol/job-header.js';
 import {
-  idConflict,
   type JobRef,
   type JobSubmission,
   type SubmitReply,
@@ -52,7 +51,7 @@ export class Submissions {
     this.duplicates = duplicates;
   }
 
-  /** The caller waits for the journal. @throws RpcError `JOBS_FULL`, `JOB_CONDITION_FAILED`, `JOB_ID_CONFLICT` */
+  /** The caller waits for the journal. @throws RpcError `JOBS_FULL`, `JOB_CONDITION_FAILED` */
   async submit(request: SubmitRequest, peer: CallPeer, headers: Headers): Promise<SubmitReply> {
     const { table, families, duplicates } = this;
     const { method, jobs, transaction } = request;
@@ -67,8 +66,6 @@ export class Submissions {
     const sorted = this.sortOut(queue, request, origin, attempt, peer);
     const { areNew, fresh } = sorted;
     const { use: existing, replace: replaced, conflict: conflicts } = sorted.duplicates;
-    // A 0.5.0 worker would read the result.
-    if (conflicts[0] !== undefined && request.withStamps !== true) throw idConflict(conflicts[0].job);
     const shared = existing.filter((each) => duplicates.isNewlyShared(each, attempt, peer));
     const bytes = fresh.reduce((sum, job) => sum + sizeOf(job, job.record, job.encoded), shared.length * SHARE_BYTES);
     if (bytes > 0) this.quota.checkSubmit(account, bytes, attempt !== undefined);
@@ -88,7 +85,7 @@ export class Submissions {
 
     if (attempt === undefined) return areNew;
     await this.continueFamily(attempt, existing, peer);
-    return request.withStamps === true ? { areNew, stamps: stampsOf(jobs, sorted) } : areNew;
+    return { areNew, stamps: stampsOf(jobs, sorted) };
   }
 
   /** @throws RpcError `JOBS_FULL` if the method is new and the peer has its share of the methods */
@@ -134,7 +131,7 @@ export class Submissions {
   /** Separates the jobs that have to be stored from those whose id exists. */
   private sortOut(
     queue: JobQueue,
-    { method, jobs, requestId, withStamps, matchBy }: SubmitRequest,
+    { method, jobs, requestId, matchBy }: SubmitRequest,
     origin: Origin,
     attempt: ParentAttempt | undefined,
     peer: CallPeer,
@@ -142,10 +139,7 @@ export class Submissions {
     const { duplicates } = this;
     const sorted: SortedJobs = { areNew: [], fresh: [], duplicates: { use: [], replace: [], conflict: [] } };
     const inputs = new Map<string, Uint8Array>();
-    // Otherwise a missing request id means that the job ids are generated. A 0.4.0 client sends neither field.
-    const isIdentified = requestId !== undefined || withStamps !== undefined;
-    // For a 0.5.0 worker, which asks for no stamps, an id has always named the work.
-    const isById = matchBy === 'id' || withStamps !== true;
+    const isById = matchBy === 'id';
     for (const submission of jobs) {
       const { id, input } = submission;
       const first = inputs.get(id);
@@ -157,7 +151,7 @@ export class Submissions {
       }
       inputs.set(id, input);
       const job = queue.entries.get(id);
-      if (job === undefined && isIdentified && this.table.copies.wasRemoved({ method, id }, requestId)) {
+      if (job === undefined && this.table.copies.wasRemoved({ method, id }, requestId)) {
         sorted.areNew.push(true);
         continue;
       }

@@ -74,7 +74,7 @@ export class WorkerRequests {
   }
 
   async report(request: ReportRequest, peer: CallPeer): Promise<ReportReply> {
-    const { instance, sequence = 0, reports, checks = [], ready } = request;
+    const { instance, sequence, reports, checks, ready } = request;
     const { journal } = this.table;
     const link = this.links.byName.get(`${peer.id} ${instance}`);
     link?.polls.onReport(this.deps.clock.nowMs());

@@ -8,7 +8,6 @@ export {
   JobWorkerService,
 } from './messages.js';
 export { type FullShare, type JobObstacles, quotaAdvice, type UnservedJobs } from './obstacles.js';
-export { childrenNeedUpgrade, explainOldDirector, upgradeNeeded } from './old-directors.js';
 export {
   hasEnded,
   isUnsuccessful,

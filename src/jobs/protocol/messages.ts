@@ -81,13 +81,13 @@ export interface SubmitRequest {
   /** Set if the client sends this request again, and higher each time. */
   readonly copy?: number | undefined;
   readonly parent?: ParentRef | undefined;
-  /** Asks for the stamps of a parent's children. A 0.5.0 leader ignores it. */
-  readonly withStamps?: boolean | undefined;
-  /** See `SubmitOptions`. A 0.6.0 leader ignores it. */
+  /** Whether the submit has the option `parent`. A leader rejects a request without this field, whose client cannot read stamps. */
+  readonly withStamps: boolean;
+  /** See `SubmitOptions`. */
   readonly matchBy?: 'input' | 'id' | undefined;
 }
 
-/** Says whether each job is new. A job that has a child's id and another input has no stamp. */
+/** Says whether each job is new. A parent also gets stamps, but none for a job that has a child's id and another input. */
 export type SubmitReply =
   | readonly boolean[]
   | { readonly areNew: readonly boolean[]; readonly stamps: readonly (string | null)[] };
@@ -226,7 +226,7 @@ export interface AttemptOrder extends JobRef {
   readonly isChild?: true;
   /** Whether it must not share a batch. */
   readonly isUnbatched?: true;
-  /** Otherwise, the largest batch that it may share. A 0.5.0 worker ignores it. */
+  /** Otherwise, the largest batch that it may share. */
   readonly batchSizeMax?: number;
 }
 
@@ -250,10 +250,10 @@ export function identityOf([role, id, fingerprint, notAfterMs, ...organizations]
 export interface ReportRequest {
   readonly instance: string;
   /** Grows with each request, so that the leader can ignore the progress in a late copy. */
-  readonly sequence?: number | undefined;
+  readonly sequence: number;
   readonly reports: readonly AttemptReport[];
   /** The running attempts whose handlers have checked further permissions. */
-  readonly checks?: readonly ReportBase[] | undefined;
+  readonly checks: readonly ReportBase[];
   /** Methods that were `busy` and have a slot again. */
   readonly ready: readonly string[];
 }
@@ -278,12 +278,12 @@ export interface FailureReport extends ReportBase {
   readonly retryAfterMs?: number | undefined;
   readonly stack?: string | undefined;
   /** Whether the worker has rejected the input, so that the handler did not run. */
-  readonly isRejected?: boolean | undefined;
-  /** Whether it has timed out before its handler was called. A 0.5.0 worker omits it. */
+  readonly isRejected: boolean;
+  /** Whether it has timed out before its handler was called. */
   readonly isUnstarted?: boolean | undefined;
   /** Whether it is the failure of a whole batch. */
   readonly isShared?: boolean | undefined;
-  /** The size of its batch. A 0.5.0 worker omits it. */
+  /** The size of its batch. */
   readonly batchSize?: number | undefined;
 }
 
@@ -307,9 +307,9 @@ export function toBytes(value: unknown, name: string): Uint8Array {
 }
 
 /**
- * The encoded size of an error's details. They become part of a job's record, which directors of earlier releases must decode.
+ * The encoded size of an error's details. They become part of a job's record, whose format has the dialect `TYPED_ARRAYS`.
  *
- * @throws RpcError if those could not
+ * @throws RpcError if that dialect cannot hold them
  */
 export function detailsBytes(details: unknown): number {
   return joinedMessage(encodeMessage(details, 'details', DIALECT.TYPED_ARRAYS)).length;

@@ -2,8 +2,8 @@
 export interface JobObstacles {
   readonly unserved: readonly UnservedJobs[];
   readonly fullShares: readonly FullShare[];
-  /** Shares that are mostly used, but not full. Missing before 0.7.0. */
-  readonly fillingShares?: readonly FullShare[] | undefined;
+  /** Shares that are mostly used, but not full. */
+  readonly fillingShares: readonly FullShare[];
 }
 
 /** Due jobs that no active worker could run. Those of a paused method do not count. */
@@ -25,7 +25,7 @@ export interface FullShare {
   readonly bytes: number;
   /** Its share of what the other submitters leave. */
   readonly shareBytes: number;
-  /** The method for which it uses the most space. Missing if it has no jobs, and before 0.7.0. */
+  /** The method for which it uses the most space. Missing if it has no jobs. */
   readonly largest?: MethodJobs | undefined;
 }
 

@@ -155,10 +155,10 @@ export class JobRunner {
     }
   }
 
-  private stopRevoked({ stop, lost }: TakeReply): void {
+  private stopRevoked({ stop, lost = [] }: TakeReply): void {
     for (const token of stop) {
       const attempt = this.attempts.get(token);
-      if (attempt?.isEnding === false) attempt.stop(revocationOf(token, lost));
+      if (attempt?.isEnding === false) attempt.stop(revocationOf(lost.includes(token)));
     }
   }
 
@@ -227,10 +227,7 @@ const ATTEMPTS_IGNORED = 'the option attempts of a job is ignored, because only 
 const RETURN_VALUE_DROPPED =
   "a stream's return value is dropped: yield it instead, because a job's result is the last message";
 
-function revocationOf(token: string, lost: TakeReply['lost']): RpcError {
-  // A 0.4.0 leader does not tell the two apart.
-  if (lost === undefined)
-    return RpcError.of('JOB_CANCELLED', 'the job was cancelled, or the attempt has lost its claim');
-  if (lost.includes(token)) return RpcError.of('JOB_CLAIM_LOST', 'the attempt has lost its claim');
+function revocationOf(isLost: boolean): RpcError {
+  if (isLost) return RpcError.of('JOB_CLAIM_LOST', 'the attempt has lost its claim');
   return RpcError.of('JOB_CANCELLED', 'the job was cancelled');
 }

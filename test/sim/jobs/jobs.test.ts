@@ -3,8 +3,9 @@ import * as v from 'valibot';
 import { type Actor, defineActor, implementActor } from '../../../src/actors/index.js';
 import { batched, type CallContext, defineService, implement, RpcError, unary } from '../../../src/index.js';
 import { JobBroker } from '../../../src/jobs/broker/index.js';
+import { directorsOf } from '../../../src/jobs/directors.js';
 import { type JobCaller, jobOf, jobs } from '../../../src/jobs/index.js';
-import type { DirectorDirectory } from '../../../src/registry/index.js';
+import { toBytes } from '../../../src/jobs/protocol/messages.js';
 import { rejects } from '../../support/rejects.js';
 import { jobCluster, Work } from './job-cluster.js';
 
@@ -36,35 +37,15 @@ describe('a durable job', () => {
     expect(Number.parseInt(id.replace('-', '').slice(0, 12), 16)).to.be.within(beforeMs, Date.now());
   });
 
-  it('is rejected while a director of an older release is a member, and earlier jobs still run', async () => {
-    const { directors, work, run, start } = await jobCluster();
-    const earlier = await run(work.once({}));
-    const { directory } = (directors[0] as unknown as { cluster: { directory: DirectorDirectory } }).cluster;
-    const record = directory.list()[0]!;
-    await run(directory.publish({ ...record, version: '0.3.0' }));
-    await rejects(run(work.once({})), /jobs need Flotilla 0.4.0 on all directors: upgrade d1/);
-    start();
-    expect(await run(earlier.result())).to.equal('0');
-    await run(directory.publish(record));
-    await run(work.once({}));
-  });
-
-  it('names the director to upgrade in every call that reaches one without jobs', async () => {
-    const answer = RpcError.of('METHOD_UNKNOWN', 'd2 serves no method "flotilla.jobs.submit"');
-    const all = jobs({ unary: () => Promise.reject(answer) } as unknown as JobCaller);
-    const { once } = all.service(Work);
-    const job = once.get('a');
-    const calls = [once({}), once.list(), once.configure({}), all.queues(), job.status(), job.result(), job.cancel()];
-    for (const error of await Promise.all(calls.map((call) => call.catch((thrown: unknown) => thrown)))) {
-      const message = 'jobs need Flotilla 0.4.0 on all directors: upgrade d2';
-      expect(error).to.include({ code: 'FAILED_PRECONDITION', message, maybeExecuted: false });
-    }
-  });
-
-  it('names a leader without jobs whose error a 0.4.0 follower has passed on', async () => {
-    const answer = new RpcError('UNIMPLEMENTED', 'd3 serves no method "flotilla.jobs.forward"');
-    const all = jobs({ unary: () => Promise.reject(answer) } as unknown as JobCaller);
-    await rejects(all.queues(), /on all directors: upgrade d3/);
+  it('is rejected with the upgrade step if its client is too old to read stamps', async () => {
+    const { client, work, run } = await jobCluster();
+    const request = { method: 'work.once', jobs: [{ id: 'x', input: toBytes({}, 'input') }] };
+    await rejects(
+      run(directorsOf(client).submit(request as never)),
+      /upgrade it to Flotilla 0\.7\.0/,
+      'INVALID_ARGUMENT',
+    );
+    expect(await run(work.once.list())).to.deep.equal([]);
   });
 
   it('starts by priority, then round-robin by key, and not before its time or on another worker than its filter allows', async () => {

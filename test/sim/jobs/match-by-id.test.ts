@@ -1,8 +1,5 @@
 import { expect } from 'chai';
-import { directorsOf } from '../../../src/jobs/directors.js';
 import { jobs } from '../../../src/jobs/index.js';
-import { parseJobHeader } from '../../../src/jobs/protocol/job-header.js';
-import { toBytes } from '../../../src/jobs/protocol/messages.js';
 import { rejects } from '../../support/rejects.js';
 import { Books, bookCluster } from './book-cluster.js';
 
@@ -30,17 +27,6 @@ describe('a child whose id alone names the work', () => {
       result,
     ]);
     await rejects(run(once({}, { parent, matchBy: 'name' as never })), /matchBy.*input.*id/);
-  });
-
-  it('is the existing job for a 0.5.0 worker', async () => {
-    const { run, parent } = await withParent(await bookCluster());
-    const { id, token } = parseJobHeader(parent.headers['flotilla-job'])!;
-    const request = {
-      method: 'work.once',
-      jobs: [{ id: 'x', input: toBytes({ ms: 2 }, 'input') }],
-      parent: { method: 'work.safe', id, token: token! },
-    };
-    expect(await run(directorsOf(parent.client).submit(request))).to.deep.equal([false]);
   });
 
   it('runs once for a corrected parent and for another parent, without a warning', async () => {
