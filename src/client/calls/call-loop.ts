@@ -235,7 +235,7 @@ export class CallLoop implements CallView {
       case 'awaitCallId':
         return callIdWait(worker, error, this.env.clock);
       case 'awaitSlot':
-        return this.switchTo(QueuedPicker).awaitSlot(error, worker);
+        return this.switchTo(QueuedPicker).awaitSlot(error);
       case 'findOwner':
         // The attempts of another mode were part of the search, which only the deadline limits.
         if (this.picker.mode !== 'owner') this.attempts.resetCount();

@@ -1,20 +1,7 @@
 import { expect } from 'chai';
 import { Prng, type RpcError } from '../../../src/base/index.js';
 import { directorMetrics } from '../../../src/director/metrics.js';
-import type { RpcServer } from '../../../src/rpc/index.js';
-import type { Worker } from '../../../src/worker/index.js';
 import { type Job, jobsService, KINDS, Pool } from './pool.js';
-
-function serverOf(worker: Worker): RpcServer {
-  return (worker as unknown as { readonly server: RpcServer }).server;
-}
-
-/** Makes a worker respond like one that lacks the slots service. */
-function withoutSlotService(worker: Worker): void {
-  const { methods } = serverOf(worker);
-  const find = methods.find.bind(methods);
-  methods.find = (name, number) => (find(name, number)?.isWork === false ? undefined : find(name, number));
-}
 
 function inStartOrder(jobs: readonly Job[]): number[] {
   return [...jobs].sort((a, b) => a.runs[0]!.atMs - b.runs[0]!.atMs).map(({ id }) => id);
@@ -222,23 +209,12 @@ describe('the queue', () => {
     pool.service = jobsService(undefined);
     await pool.workers(2, 1);
     const client = await pool.client();
-    // Directors of earlier releases drop the field.
+    // The client's copy of the registry may be out of date.
     for (const method of client.workers().flatMap(({ methods }) => methods))
       Reflect.deleteProperty(method, 'concurrency');
     pool.submitMany(8, client, 100);
     expect(await pool.finish()).to.deep.equal([]);
     expect(pool.excesses).to.deep.equal([]);
-  });
-
-  it('sends calls to workers that grant no slots, and waits for them with waitForReady', async () => {
-    const pool = await Pool.start('earlier', { rpc: { concurrentCallsMax: 2 }, retry: { budget: { tokensMax: 0 } } });
-    (await pool.workers(2, undefined)).forEach(withoutSlotService);
-    const client = await pool.client();
-    pool.submitMany(6, client, 300);
-    expect(await pool.finish()).to.deep.equal([]);
-    pool.service = jobsService(undefined);
-    pool.submitMany(12, client, 300, { waitForReady: true });
-    expect(await pool.finish()).to.deep.equal([]);
   });
 
   it('rejects a call that arrives without a slot when all are taken', async () => {

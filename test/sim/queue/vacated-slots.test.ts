@@ -3,7 +3,6 @@ import { SlotStream } from '../../../src/client/calls/queue/slot-stream.js';
 import { VacatedSlots } from '../../../src/client/calls/queue/vacated-slots.js';
 import type { ClusterClient } from '../../../src/client/index.js';
 import type { Options } from '../../../src/config/index.js';
-import { CompleteRpcChannel } from '../../../src/rpc/channel/rpc-channel.js';
 import { defineService, implement, type RpcServer, type SlotRequest, unary } from '../../../src/rpc/index.js';
 import { around } from './mutants.js';
 import { type Job, Pool } from './pool.js';
@@ -100,16 +99,6 @@ describe('a call after a short call of a method with concurrency', () => {
     // The handler looks up its job by the input.
     Object.assign(pool.jobs, { [large]: pool.jobs[0] });
     for (const input of [large, [large]]) expect(await roundTrips(pool, client, input)).to.equal(2);
-  });
-
-  it('reserves a slot at a worker of an earlier release', async () => {
-    const restore = around(CompleteRpcChannel, 'supports', () => false);
-    try {
-      const { pool, client } = await warmPool(1, 1);
-      expect(await roundTrips(pool, client)).to.equal(2);
-    } finally {
-      restore();
-    }
   });
 
   it('waits behind another client if the slot is taken, which counts as neither retry nor overload', async () => {

@@ -34,13 +34,13 @@ export class QueuedPicker extends Picker implements QueuedCall, Wait {
   }
 
   /**
-   * Queues a call that was rejected as overloaded. It backs off first if a slot will not help: the worker grants none, or
-   * has reached a limit that grants do not cover, such as memory.
+   * Queues a call that was rejected as overloaded. It backs off first if a slot will not help, because the worker has
+   * reached a limit that grants do not cover, such as memory.
    */
-  awaitSlot(error: RpcError, worker: RemoteWorker): Wait {
-    const { queue, backoff, random } = this.call.env;
+  awaitSlot(error: RpcError): Wait {
+    const { backoff, random } = this.call.env;
     this.needsSlot = true;
-    if (queue.mayGrant(worker) && (!this.isGranted || classify(error) === 'noSlot')) return this;
+    if (!this.isGranted || classify(error) === 'noSlot') return this;
     const pauseMs = Math.max(error.retryAfterMs ?? 0, backoffMs(backoff, this.pauses++, random.float()));
     return { pauseMs, explain: () => waitTimeout(error) };
   }

@@ -6,7 +6,7 @@ import { MethodQueue, type MethodQueueDependencies } from './method-queue.js';
 import { SlotStream, type SlotStreamListener } from './slot-stream.js';
 import { type QueuedCall, QueueEntry } from './subqueue.js';
 
-export interface CallQueueDependencies extends Omit<MethodQueueDependencies, 'streamTo' | 'mayGrant'> {
+export interface CallQueueDependencies extends Omit<MethodQueueDependencies, 'streamTo'> {
   /** The option `rpc.queuedCallsMax`. */
   readonly callsMax: number;
   readonly reporter: Pick<ClientReporter, 'reportQueues'>;
@@ -30,11 +30,6 @@ export class CallQueue implements SlotStreamListener {
 
   hasWaiting(method: string): boolean {
     return this.methods.size > 0 && (this.methods.get(method)?.size ?? 0) > 0;
-  }
-
-  /** False for a worker that is known to grant no slots. */
-  mayGrant(worker: RemoteWorker): boolean {
-    return this.streams.get(worker)?.isSupported ?? true;
   }
 
   /**
@@ -89,7 +84,6 @@ export class CallQueue implements SlotStreamListener {
       queue = new MethodQueue(method, {
         ...this.deps,
         streamTo: (worker) => this.streamTo(worker),
-        mayGrant: (worker) => this.mayGrant(worker),
       });
       this.methods.set(method, queue);
     }

@@ -32,7 +32,6 @@ export interface MethodQueueDependencies {
   /** Whether no call may use one of the {@link VacatedSlots}. */
   readonly alwaysReserves?: boolean | undefined;
   readonly streamTo: (worker: RemoteWorker) => SlotStream;
-  readonly mayGrant: (worker: RemoteWorker) => boolean;
 }
 
 /**
@@ -401,12 +400,12 @@ export class MethodQueue {
     const { pendingRequests } = this;
     this.pendingRequests = new Map();
     for (const worker of pendingRequests.keys()) worker.slotsToRequest = 0;
-    if ([...pendingRequests.keys()].some((worker) => !this.grantsSlots(worker))) this.sendWithoutSlots();
+    this.sendWithoutSlots();
     for (const [worker, unused] of pendingRequests) this.sendRequest(worker, unused);
   };
 
   private sendRequest(worker: RemoteWorker, unused: number[]): void {
-    const first = this.grantsSlots(worker) ? this.subqueues.firstFor(worker) : undefined;
+    const first = this.usesSlots ? this.subqueues.firstFor(worker) : undefined;
     let count = 0;
     let isProbe = false;
     for (const subqueue of this.subqueues.openTo(worker)) {
@@ -454,22 +453,20 @@ export class MethodQueue {
     );
   }
 
-  private grantsSlots(worker: RemoteWorker): boolean {
-    return (this.needsSlots || this.route(undefined).isLimited) && this.deps.mayGrant(worker);
+  private get usesSlots(): boolean {
+    return this.needsSlots || this.route(undefined).isLimited;
   }
 
-  /** Sends calls to the workers that grant no slots, distributed by the balancing strategy. */
+  /** Sends the calls of a method without a limit, distributed by the balancing strategy. */
   private sendWithoutSlots(): void {
+    if (this.usesSlots) return;
     for (const subqueue of [...this.subqueues.values()]) this.sendSubqueue(subqueue);
   }
 
   private sendSubqueue(subqueue: Subqueue): void {
     const route = this.subqueues.routeOf(subqueue);
-    if (this.subqueues.isLarge(subqueue) && [...subqueue.requested.keys()].every((worker) => this.grantsSlots(worker)))
-      return;
-    const excluded = route.workers.filter(
-      (worker) => !subqueue.accepts(worker) || this.grantsSlots(worker) || worker.connection === 'unavailable',
-    );
+    if (this.subqueues.isLarge(subqueue) && subqueue.requested.size === 0) return;
+    const excluded = route.workers.filter((worker) => !subqueue.accepts(worker) || worker.connection === 'unavailable');
     // A call that fails immediately may come back to this subqueue.
     for (let left = subqueue.size; left > 0 && subqueue.first !== undefined; left -= 1) {
       const entry = subqueue.first;

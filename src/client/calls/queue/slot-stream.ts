@@ -1,4 +1,4 @@
-import { type Clock, RpcError, type Timer } from '../../../base/index.js';
+import type { Clock, Timer } from '../../../base/index.js';
 import {
   isSlotGrant,
   methodRef,
@@ -17,8 +17,6 @@ export interface SlotStreamListener {
 
 /** The stream over which a client requests slots from one worker, for all methods. It is open only while needed. */
 export class SlotStream {
-  /** False when the worker has turned out not to grant slots, because it runs an earlier release. */
-  isSupported = true;
   private readonly worker: RemoteWorker;
   private readonly clock: Clock;
   private readonly listener: SlotStreamListener;
@@ -66,8 +64,8 @@ export class SlotStream {
         if (!isSlotGrant(grant)) break;
         listener.onGrant(worker, grant);
       }
-    } catch (error) {
-      if (error instanceof RpcError && error.reason === 'METHOD_UNKNOWN') this.isSupported = false;
+    } catch {
+      // However the stream has ended, `onReset` repeats the requests.
     }
     stopListening();
     outbox.close();
@@ -80,7 +78,7 @@ export class SlotStream {
       this.isBackingOff = false;
       listener.onReset(worker);
     };
-    clock.setTimer(this.isSupported ? pauseMs : 0, resume, { unref: true });
+    clock.setTimer(pauseMs, resume, { unref: true });
   }
 
   private closeWhenIdle(outbox: SlotOutbox<SlotRequest>): void {

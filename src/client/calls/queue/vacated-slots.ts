@@ -1,4 +1,3 @@
-import { ANY_SLOT_FEATURE } from '../../../rpc/index.js';
 import { USABILITY } from '../../balancing/strategy.js';
 import type { RemoteWorker } from '../../workers/remote-worker.js';
 
@@ -23,7 +22,7 @@ export class VacatedSlots {
 
   /** Records the success of a call that was made at `startedAtMs`. */
   add(worker: RemoteWorker, startedAtMs: number, nowMs: number): void {
-    if (startedAtMs < this.clearedMs || worker.channel.supports?.(ANY_SLOT_FEATURE) !== true) return;
+    if (startedAtMs < this.clearedMs) return;
     if (!isShort(nowMs - startedAtMs, worker)) {
       this.clear(nowMs);
       return;
