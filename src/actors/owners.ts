@@ -8,7 +8,7 @@ export interface ShardNeed {
   readonly version?: number | undefined;
 }
 
-/** A key under `owners/`. Workers of 0.3.0 write none of the optional fields. */
+/** A key under `owners/`. A stored key may lack any of the optional fields. */
 export interface OwnerRecord extends ShardNeed {
   readonly key: string;
   readonly lease: number;
@@ -62,11 +62,9 @@ export class Owners {
   /** Groups the shards by the members that meet their needs. Outside a rolling deploy, there is one group. */
   groups(): ShardGroup[] {
     const all = [...this.members.values()].sort((a, b) => a.createRevision - b.createRevision);
-    // All members must compute the same plan, and those of 0.3.0 ignore needs.
-    const honoursNeeds = all.every(({ methods }) => methods !== undefined);
     const groups = new Map<string, ShardGroup>();
     for (let shard = 0; shard < SHARDS; shard += 1) {
-      const need = honoursNeeds ? this.needs.get(shard) : undefined;
+      const need = this.needs.get(shard);
       const able = need === undefined ? all : all.filter((member) => meets(member, need));
       const name = able.length === all.length ? '' : able.map(({ lease }) => lease).join();
       const group = groups.get(name) ?? { members: (name === '' ? all : able).map(({ lease }) => lease), shards: [] };

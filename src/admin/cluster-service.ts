@@ -13,16 +13,16 @@ export const ClusterService = defineService('flotilla.cluster', {
 export interface ClusterStatus {
   /** The director that answered. */
   readonly id: string;
-  /** The director's Flotilla version, with the build commit if known: `0.2.0+1a2b3c4`. */
+  /** The director's Flotilla version, with the build commit if known: `1.2.3+1a2b3c4`. */
   readonly version: string;
   /** The feature level of the cluster; missing before it has a director with level 2, and while the director starts. */
   readonly featureLevel?: number | undefined;
   readonly address: string;
   readonly uptimeMs: number;
   /** The director's wall clock and the expiry of its certificate, in milliseconds since the epoch. */
-  readonly wallMs?: number | undefined;
+  readonly wallMs: number;
   readonly certificateNotAfterMs?: number | undefined;
-  /** The CA in the director's chain that expires first. Missing before 0.7.0. */
+  /** The CA in the director's chain that expires first; missing without a chain, as on a simulated network. */
   readonly issuerExpiry?: NodeActivity['issuerExpiry'];
   readonly leaseMs: number;
   /** `true` if this director was started with the option `etcd`. */
@@ -46,9 +46,9 @@ export interface ClusterStatus {
    * not.
    */
   readonly segmentation?: string | undefined;
-  /** The QUIC engine of this director, and its use of TLS over TCP. Missing before 0.3.0. */
+  /** The QUIC engine of this director, and its use of TLS over TCP; missing if its endpoint does not report them. */
   readonly transport?: NodeActivity['transport'];
-  /** Whether this director uses long packets, which speed up transfers. Missing from older directors. */
+  /** Whether this director uses long packets, which speed up transfers. Missing without QUIC. */
   readonly longPackets?: LongPacketsStatus | undefined;
   /** Methods that clients call but no worker serves, as reported to this director in the last minute. */
   readonly missing?: readonly { readonly method: string; readonly calls: number }[] | undefined;
@@ -56,7 +56,7 @@ export interface ClusterStatus {
   readonly queues?: readonly QueueStatus[] | undefined;
   /** The same for each worker tag that the filter of a waiting or running call requires. */
   readonly tagQueues?: readonly QueueStatus[] | undefined;
-  /** Jobs without a worker, and tight shares of the job quota. Only a leader of 0.6.0 or later has it, and only if there are any. */
+  /** Jobs without a worker, and tight shares of the job quota. Only the leader has it, and only if there are any. */
   readonly jobObstacles?: JobObstacles | undefined;
   /** Workers that this director's clients have temporarily ejected after consecutive failed calls. */
   readonly ejections?:
@@ -164,7 +164,7 @@ export interface GroupMember {
 export interface ClusterMember {
   readonly id: string;
   readonly role: NodeRole;
-  /** The version of Flotilla that the node runs; missing for nodes before 0.2.0. */
+  /** The version of Flotilla that the node runs; missing if its record does not have it. */
   readonly version?: string | undefined;
   readonly address: string;
   readonly state: WorkerState;

@@ -182,7 +182,7 @@ export class DirectorClient implements AsyncDisposable {
     return await askPaced(this.deps.clock, members, paceOf(options), (member) => this.statsOf(member, options));
   }
 
-  /** Requests each node's activity over the last hour. Omits nodes that time out or are too old to support this. */
+  /** Requests each node's activity over the last hour. Omits nodes that do not answer in time. */
   async reports(members: readonly ClusterMember[], options: AskOptions): Promise<NodeReport[]> {
     const asked = askPaced(this.deps.clock, members, paceOf(options), async (member): Promise<NodeReport[]> => {
       if (options?.signal?.aborted) return [];

@@ -12,7 +12,7 @@ export interface Reach {
   readonly problems: readonly ReachProblem[];
   /**
    * The UDP payload size in use on the path to the node, and the maximum that an unrestricted path would allow. Missing
-   * if it was not measured, as by directors before 0.3.0.
+   * if it was not measured.
    */
   readonly datagrams?: { readonly bytes: number; readonly bytesMax: number };
 }

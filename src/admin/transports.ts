@@ -15,7 +15,7 @@ export function transportName({ engine }: Transport): string {
   return `QUIC (${engine === 'matrixai' ? '@matrixai/quic' : engine})`;
 }
 
-/** Which nodes use which engine, in one line. Nodes before 0.3.0 do not report it; `undefined` if no node does. */
+/** Which nodes use which engine, in one line; `undefined` if no node reports it. */
 export function formatTransports(reports: readonly NodeReport[]): string | undefined {
   const groups = [...idsBy(reports, transportName)];
   return groups.map(([name, ids]) => `${name} on ${list(ids)}`).join('; ') || undefined;

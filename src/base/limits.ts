@@ -44,7 +44,7 @@ export const LIMITS = {
   messageDepthMax: BROWSER_LIMITS.messageDepthMax,
   /** Values in a message. This bounds the memory needed to decode it. */
   messageElementsMax: 500_000,
-  /** Entries of a `Set` or `Map` with numeric keys, if their hashes collide or the receiver is older than 0.7.0. */
+  /** Entries of a `Set` or `Map` with numeric keys, if their hashes collide or the receiver lacks the feature `number-keys`. */
   messageNumberKeysMax: BROWSER_LIMITS.messageNumberKeysMax,
   /** In-flight calls per connection. A call id has a 16-bit slot. */
   outstandingCallsMax: 65_536,

@@ -9,7 +9,7 @@ export interface KeyInterval {
 
 /**
  * The permission for exactly the keys of a range: `read-range:a..c`, or `read-range:a..` without an end. Bytes other than letters,
- * digits and `/_-:` are written as `%2E`. So it never ends in `*`, and a release that knows only prefixes grants nothing for it.
+ * digits and `/_-:` are written as `%2E`. So it never ends in `*`, and cannot be taken for a prefix.
  */
 export function rangePermission(kind: KeyAccess, { from, to }: KeyInterval): string {
   // An empty end would be read as no end. Both forms of the range have no keys.

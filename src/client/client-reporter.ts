@@ -94,7 +94,7 @@ export class ClientReporter {
   private async deliver(report: unknown, timeoutMs: number): Promise<void> {
     const { director, isConnected } = this.watcher;
     if (!isConnected || director === undefined) return;
-    // An older director does not know the method, and operators can do without the report.
+    // Operators can do without a report that fails.
     await director.unary(REPORT, report, { priority: 'control', timeoutMs }).catch(() => undefined);
   }
 }

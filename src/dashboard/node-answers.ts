@@ -87,7 +87,7 @@ export class NodeAnswers {
       const options = { priority: 'control', timeoutMs: TIMEOUT_MS } as const;
       const asked = (method: typeof ACTIVITY) => source.channels.ask(to, method, {}, options);
       const [activity, status] = await Promise.all([
-        asked(ACTIVITY).then(decodeNodeActivity, unlessOlder),
+        asked(ACTIVITY).then(decodeNodeActivity),
         role === 'director' ? (asked(STATUS) as Promise<ClusterStatus>) : undefined,
       ]);
       accept(answer, source.clock.nowMs(), activity, status);
@@ -106,20 +106,9 @@ function newAnswer(member: ClusterMember): NodeAnswer {
   return { member, askedMs: 0, isPending: false, answeredMs: undefined, ...nothing };
 }
 
-function accept(
-  answer: NodeAnswer,
-  nowMs: number,
-  activity: NodeActivity | undefined,
-  status: ClusterStatus | undefined,
-): void {
-  answer.previous = answer.activity?.startedWallMs === activity?.startedWallMs ? answer.activity : undefined;
+function accept(answer: NodeAnswer, nowMs: number, activity: NodeActivity, status: ClusterStatus | undefined): void {
+  answer.previous = answer.activity?.startedWallMs === activity.startedWallMs ? answer.activity : undefined;
   Object.assign(answer, { answeredMs: nowMs, activity, status, error: undefined });
-}
-
-/** An older node reports that the method is unknown. It is alive, but has no activity to show. */
-function unlessOlder(thrown: unknown): undefined {
-  const error = RpcError.from(thrown);
-  if (error.reason !== 'METHOD_UNKNOWN') throw error;
 }
 
 const ACTIVITY = methodRef(NodeService, 'activity');

@@ -77,7 +77,7 @@ export class DatagramTransport {
 }
 
 const SESSION_BYTES = 16;
-/** Releases up to 0.2.0 send datagrams of this size by default. */
+/** Up to this size, nodes may have different values of `gossip.datagramBytesMax`. */
 const ACCEPTED_BYTES_MIN = 1_350;
 /** Decrypting this many datagrams of the default size takes about 2 % of a core. */
 const FAILURES_PER_SECOND_MAX = 1_000;

@@ -1,7 +1,6 @@
 import { type Clock, certifies, formatAddress, RpcError, TokenBucket } from '../base/index.js';
 import { type CallContext, type Implementation, implement } from '../rpc/index.js';
 import type { ClusterEnvelope } from './cluster-envelope.js';
-import { GOSSIP_BOUNDS } from './core/bounds.js';
 import { decodeDatagram, encodeDatagram } from './core/codec/datagram-codec.js';
 import { decodeExchangePush, decodeExchangeRequest, encodeExchangeReply } from './core/codec/exchange-codec.js';
 import type { GossipCore } from './core/gossip-core.js';
@@ -71,8 +70,7 @@ export function implementGossip(deps: GossipHandlersDependencies): Implementatio
       checkOpen();
       checkMember(context);
       if (!deps.knowsDenied()) throw withoutDenyList();
-      const secrets = { clusterId: deps.clusterId, keys: deps.keyring.keys(), observed: formatAddress(context.remote) };
-      return core.liveCount > GOSSIP_BOUNDS.smallClusterMax ? { isLarge: true, ...secrets } : secrets;
+      return { clusterId: deps.clusterId, keys: deps.keyring.keys(), observed: formatAddress(context.remote) };
     },
   });
 }

@@ -10,8 +10,6 @@ export interface GossipSecrets {
    * it.
    */
   readonly observed?: string | undefined;
-  /** The member list is large. Without this, a worker of release 0.5.0 fetches it from every seed. */
-  readonly isLarge?: boolean | undefined;
 }
 
 /**

@@ -26,8 +26,8 @@ export interface LeaderReply {
   readonly term: number;
   /** `HOST:PORT` of all directors. */
   readonly directors: readonly string[];
-  /** Set since 0.7.0, whose leaders ignore the late copy of a job request that has moved to another director. */
-  readonly ignoresLateCopies?: boolean | undefined;
+  /** Leaders ignore the late copy of a job request. Without this field, nodes of the previous release move no request to another director. */
+  readonly ignoresLateCopies: true;
 }
 
 /**
@@ -39,7 +39,8 @@ export interface LeaderReply {
  * - `range` takes one byte for the consistency (its index in `CONSISTENCIES`), then an encoded request for a range
  * - `watchMany` carries all watches of a client: messages of `encodeWatchRequests` in, and of `encodeWatchDeliveries`
  *   out
- * - `watch` streams the messages of one watch (`encodeWatchMessage`). Older versions have only this method
+ * - `watch` streams the messages of one watch (`encodeWatchMessage`). It serves clients in other languages, and watches with
+ *   a message that is too large for the shared stream
  * - `leader` returns the leader and all directors
  *
  * A director that needed the leader for a reply names it in the header `flotilla-leader: HOST:PORT`, so that clients

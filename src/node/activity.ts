@@ -63,9 +63,9 @@ const activitySchema = v.object({
   /** Differs after each start of the node. */
   startedWallMs: number,
   certificateNotAfterMs: v.optional(v.number()),
-  /** See `IssuerExpiry`. Missing before 0.7.0. */
+  /** See `IssuerExpiry`. */
   issuerExpiry: v.optional(issuerExpirySchema),
-  /** See `TransportStatus`. Missing before 0.3.0. */
+  /** See `TransportStatus`. */
   transport: v.optional(transportSchema),
   history: historySchema,
   /** The methods called in the last few minutes. */

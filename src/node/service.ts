@@ -10,9 +10,9 @@ export const NodeService = defineService('flotilla.node', {
    */
   ping: unary<Record<string, never>, { readonly instance?: string; readonly unready?: string }>({ idempotent: true }),
   stats: unary<Record<string, never>, NodeStats>({ idempotent: true }),
-  /** The node's activity over the last hour. Not supported before 0.2.0. */
+  /** The node's activity over the last hour. */
   activity: unary<Record<string, never>, NodeActivity>({ idempotent: true }),
-  /** The known director addresses, as `host:port`. Not supported before 0.2.0. */
+  /** The known director addresses, as `host:port`. */
   directors: unary<Record<string, never>, { readonly directors: readonly string[] }>({ idempotent: true }),
 });
 

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { PACKAGE_VERSION } from '../base/index.js';
 
-/** The version of this package, with the build commit if known, such as `0.2.0+1a2b3c4`. */
+/** The version of this package, with the build commit if known, such as `1.2.3+1a2b3c4`. */
 export const VERSION = PACKAGE_VERSION + buildOf();
 
 /** The build writes the commit to a file next to the compiled code. */

@@ -4,7 +4,7 @@ import type { CommandPriority } from './replicated-group.js';
 export type WritePriority = Exclude<CommandPriority, 'urgent'>;
 
 /**
- * The options of a call that carries a write. The priority is a header, which older versions ignore. A high-priority
+ * The options of a call that carries a write. The priority is a header. A high-priority
  * write uses the control lane, so earlier traffic does not delay it in transit.
  */
 export function callOptionsFor(priority: WritePriority): {

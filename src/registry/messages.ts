@@ -76,7 +76,7 @@ export const registerRequestSchema = v.config(v.object({ ...registrationEntries,
 export const renewRequestSchema = v.object({
   ...keyEntries,
   ...renewalEntries,
-  /** How long the lease lasts, as the worker knows it. Directors before 0.2.0 ignore this. */
+  /** How long the lease lasts, as the worker knows it. */
   leaseMs: v.optional(durationSchema),
 });
 export const setStateRequestSchema = v.object({ ...keyEntries, state: stateSchema });
@@ -116,11 +116,11 @@ export const clientReportSchema = v.config(v.object(reportEntries), { abortEarly
 export const watchRequestSchema = v.object({
   epoch: v.optional(v.pipe(v.string(), v.maxLength(64))),
   revision: v.optional(countSchema),
-  /** Asks for compact messages. Directors before 0.5.0 ignore this, and send plain ones. */
+  /** Asks for compact messages. A client in another language may omit it, and gets plain ones. */
   compact: v.optional(v.boolean()),
-  /** The client needs a live director and the list of directors, but no workers. Directors before 0.5.0 ignore this. */
+  /** The client needs a live director and the list of directors, but no workers. */
   directorsOnly: v.optional(v.boolean()),
-  /** Asks for a `denied` message. Directors before 0.6.0 ignore this. */
+  /** Asks for a `denied` message. */
   denyList: v.optional(v.boolean()),
 });
 
@@ -133,7 +133,7 @@ const directorsSchema = v.pipe(v.array(v.pipe(v.string(), v.maxLength(300))), v.
 const leaseReplySchema = v.object({
   /** How long the lease lasts without a renewal, in milliseconds. */
   leaseMs: v.pipe(v.number(), v.finite(), v.minValue(1)),
-  /** The time until the worker's next round of renewals. Missing if the worker or the director does not support rounds. */
+  /** The time until the worker's next round of renewals. Missing if the request has no `renewRatio`. */
   renewInMs: v.optional(durationSchema),
   /** The 48-byte key that encrypts session tickets. Missing when the worker already has the current key. */
   ticketKey: v.optional(v.object({ id: ticketKeyIdSchema, key: ticketKeySchema })),
@@ -144,7 +144,7 @@ const leaseReplySchema = v.object({
 });
 
 const setStateReplySchema = v.object({
-  /** How long clients may take to learn of the changes so far. Missing if that is immediate, and before 0.5.0. */
+  /** How long clients may take to learn of the changes so far. Missing if that is immediate. */
   lagMs: v.optional(durationSchema),
 });
 
@@ -242,7 +242,7 @@ const livenessEntries = {
   failed: idsSchema,
   /**
    * The workers whose event loop is blocked by a handler, each with the methods that have a running handler there, as
-   * indexes into its record. They are in `suspected` too, so that clients before 0.3.0 avoid them.
+   * indexes into its record. They are in `suspected` too, for clients in other languages, which need not read this field.
    */
   busy: v.exactOptional(v.pipe(v.array(busyWorkerSchema), v.maxLength(UNHEALTHY_MAX), v.readonly())),
 };
@@ -255,7 +255,7 @@ const watchMessageSchema = v.variant('type', [
     type: v.literal('snapshot'),
     ...watchStartEntries,
     workers: workersSchema,
-    /** Workers whose leases have expired recently, and that have not registered again. Missing before 0.5.0. */
+    /** Workers whose leases have expired recently, and that have not registered again. */
     lapsed: v.exactOptional(lapsedSchema),
     more: v.boolean(),
   }),

@@ -29,7 +29,7 @@ export const RegistryService = defineService('flotilla.registry', {
   deregister: unary<WorkerKeyRequest, Record<string, never>>({ input: workerKeySchema }),
   /** Answers if the director is in contact with the leader, and fails with `NO_LEADER` otherwise. */
   ready: unary<Record<string, never>, Record<string, never>>({ idempotent: true }),
-  /** A client reports what only it can see: calls that reached no worker. Directors before 0.2.0 lack this method. */
+  /** A client reports what only it can see: calls that reached no worker. */
   report: unary<ClientReport, Record<string, never>>({ input: clientReportSchema }),
   watch: { ...serverStream<WatchRequest, EncodedWatchMessage>({ input: watchRequestSchema }), isWatch: true },
 });

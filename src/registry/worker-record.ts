@@ -9,7 +9,7 @@ export interface WorkerKey {
   readonly instance: string;
   /**
    * The id in the certificate that the worker presented to the director. It is the worker's own id, or a prefix of it
-   * when several workers share the certificate. Missing in records that an older director has written.
+   * when several workers share the certificate. A stored record may lack it.
    */
   readonly certificate?: NodeId | undefined;
 }
@@ -25,13 +25,13 @@ export interface WorkerMethod {
   readonly idempotent: boolean;
   /** The worker's number of slots for the method; missing without a limit. */
   readonly concurrency?: number;
-  /** The method's own option, if it has one. Directors before 0.6.0 drop it. */
+  /** The method's own option, if it has one. */
   readonly loadShedding?: boolean;
-  /** The method's own option, if it has one. Directors before 0.6.0 drop it. */
+  /** The method's own option, if it has one. */
   readonly queueTimeoutMs?: number;
-  /** The method's own option, if it has one. Directors before 0.6.0 drop it. */
+  /** The method's own option, if it has one. */
   readonly bufferBytesMax?: number;
-  /** Set if `name` is one of the method's `earlierNames`. Directors before 0.6.0 drop it. */
+  /** Set if `name` is one of the method's `earlierNames`. */
   readonly currentName?: string;
 }
 
@@ -62,9 +62,9 @@ export interface WorkerRegistration extends WorkerKey {
   readonly bulkPort: number | undefined;
   readonly tags: Readonly<Record<string, string>>;
   readonly methods: readonly WorkerMethod[];
-  /** The version of Flotilla that the worker runs; missing for workers before 0.2.0. */
+  /** The version of Flotilla that the worker runs. The wire protocol does not require it, and a stored record may lack it. */
   readonly version?: string | undefined;
-  /** Why the worker takes no new work for now; missing while it is ready. Directors before 0.5.0 drop it. */
+  /** Why the worker takes no new work for now; missing while it is ready. */
   readonly unready?: string | undefined;
 }
 

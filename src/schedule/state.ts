@@ -80,13 +80,8 @@ export function decodeState(entry: MetadataEntry): ScheduleState {
   return value as unknown as ScheduleState;
 }
 
-/**
- * Format 2 has the fields that a worker must not ignore. A state without them has format 1, so that workers of 0.3.0
- * run the schedule during an upgrade and after a rollback.
- */
 export function encodeState(state: ScheduleState): object {
-  const isPlain = (state.paused ?? state.requestedAtMs ?? state.returned ?? state.earlier) === undefined;
-  return { ...state, format: isPlain ? 1 : SCHEDULE_FORMAT };
+  return { ...state, format: SCHEDULE_FORMAT };
 }
 
 /** The state of a schedule without a claim: a run that has not ended was interrupted. */

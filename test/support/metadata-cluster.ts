@@ -21,7 +21,7 @@ import {
   RequestGuard,
 } from '../../src/metadata/index.js';
 import { RpcChannel, RpcServer } from '../../src/node/standalone.js';
-import { type AccessPolicy, ALLOW_ALL, CallingPeer, ChannelPool, type Implementation } from '../../src/rpc/index.js';
+import { type AccessPolicy, ALLOW_ALL, CallingPeer, ChannelPool } from '../../src/rpc/index.js';
 import { createMemoryNetwork, SimulatedClock, testIdentity } from '../../src/testing/index.js';
 import type { MemoryEndpoint } from '../../src/transport/memory/endpoint.js';
 import { type FakeGroup, FakeRaft } from './fake-raft.js';
@@ -51,8 +51,6 @@ export interface TestClient {
 
 export interface MetadataClusterOptions {
   readonly directors?: number;
-  /** How many of the directors, from the last one, lack the method `watchMany`, like those of version 0.2. Default 0. */
-  readonly earlier?: number;
   readonly seed?: string;
   /** What clients may do. Default: everything. */
   readonly access?: AccessPolicy;
@@ -74,7 +72,7 @@ export class MetadataCluster {
   constructor(options: MetadataClusterOptions = {}) {
     this.access = options.access ?? ALLOW_ALL;
     this.random = new Prng(options.seed ?? 'metadata cluster');
-    for (let count = options.directors ?? 3; count > 0; count -= 1) this.addDirector(count <= (options.earlier ?? 0));
+    for (let count = options.directors ?? 3; count > 0; count -= 1) this.addDirector();
     this.raft.elect(this.directors[0]?.group);
   }
 
@@ -148,7 +146,7 @@ export class MetadataCluster {
     for (const director of this.directors) await director.stop();
   }
 
-  private addDirector(isEarlier: boolean): void {
+  private addDirector(): void {
     const identity = testIdentity('director', `d${this.directors.length + 1}`);
     let endpoint = this.network.createEndpoint({ identity });
     const { address } = endpoint;
@@ -189,7 +187,7 @@ export class MetadataCluster {
         directors: () => [...this.addresses.values()],
         ending: ending.signal,
       }),
-    ].map((served) => (isEarlier ? without(served, 'watchMany') : served));
+    ];
     const server = new RpcServer({ identity, services, access, clock, random, logger: silentLogger });
     const listen = (): void => endpoint.listen((connection) => server.accept(connection));
     listen();
@@ -211,9 +209,4 @@ export class MetadataCluster {
       },
     });
   }
-}
-
-function without({ service, handlers }: Implementation, method: string): Implementation {
-  const methods = Object.fromEntries(Object.entries(service.methods).filter(([name]) => name !== method));
-  return { service: { name: service.name, methods }, handlers };
 }

@@ -75,7 +75,7 @@ export class ActorState {
     return this.value;
   }
 
-  /** The value for a stream. Between calls it is the live one, because streams written for 0.3.0 change it in place. */
+  /** The value for a stream. Between calls it is the live one, so that a stream can change it in place. */
   lend(stream: object, { changes }: ActorMethod, isFirstRead: boolean): unknown {
     if (this.isUndoable) return this.committed();
     if (this.loan === undefined || isFirstRead) {

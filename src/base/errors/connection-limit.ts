@@ -1,6 +1,6 @@
 /**
  * Why a node refuses a connection at one of its limits. It has read no call from that connection. Callers recognise the
- * text, also that of earlier releases, so its form is part of the wire protocol.
+ * text, so its form is part of the wire protocol.
  */
 export function connectionLimitMessage(limit: string, value: number, node: string): string {
   return `the limit ${limit} (${value}) of ${node} is reached`;
@@ -8,5 +8,5 @@ export function connectionLimitMessage(limit: string, value: number, node: strin
 
 /** Whether the cause of a failed connection contains a {@link connectionLimitMessage}. */
 export function showsConnectionLimit(cause: string): boolean {
-  return /the limit [^()]+ \(\d+\)( of \S+)? is reached/.test(cause);
+  return /the limit [^()]+ \(\d+\) of \S+ is reached/.test(cause);
 }

@@ -199,13 +199,13 @@ function originOfCopy(original: RpcError, copy: RpcError): ErrorOrigin | undefin
   return isInternal ? 'cluster' : origin;
 }
 
-/** Infers the origin of an error from a source that records none: a stored job, or a node before 0.6.0. */
+/** Infers the origin of an error from a source that records none: a stored job, or an ERROR frame without `origin`. */
 export function originOfUnmarked(error: Pick<RpcError, 'reason' | 'message'>): ErrorOrigin | undefined {
   if (error.reason !== 'INPUT_INVALID') return undefined;
   return isSchemaMismatch(error) ? 'schema' : 'handler';
 }
 
-/** Begins the message of a schema's error. All releases use these words, and {@link isSchemaMismatch} depends on them. */
+/** Begins the message of a schema's error. The wire protocol specifies these words, and {@link isSchemaMismatch} depends on them. */
 export function schemaMismatch(which: 'input' | 'output'): string {
   return `the ${which} does not match its schema`;
 }

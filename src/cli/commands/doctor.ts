@@ -232,7 +232,6 @@ function certificates(reports: readonly NodeReport[], wallMs: number): Finding[]
 /** Checks clock skew: certificate validation and gossip compare timestamps from different machines. */
 function checkClocks({ answering }: Survey, wallMs: number): Finding[] {
   return answering.flatMap(({ status }) => {
-    if (status.wallMs === undefined) return [];
     const offMs = Math.abs(status.wallMs - wallMs);
     const check = `clock of ${status.id}`;
     // The tolerance covers network delay and the wait for the other directors.
@@ -242,7 +241,7 @@ function checkClocks({ answering }: Survey, wallMs: number): Finding[] {
 }
 
 function versions(members: readonly ClusterMember[]): Finding {
-  const found = [...new Set(members.map(({ version }) => version ?? 'before 0.2.0'))].sort();
+  const found = [...new Set(members.flatMap(({ version }) => version ?? []))].sort();
   if (found.length <= 1) return ok('versions', `all nodes run ${found[0] ?? 'an unknown version'}`);
   return warning(
     'versions',
@@ -318,8 +317,7 @@ async function checkLinks(
       const admin = client.admin(address);
       return linksFrom(id, await (isSample ? admin.reachSample(options) : admin.reach(options)));
     } catch (error) {
-      const todo = 'use an operator certificate (--as); older directors do not report this';
-      return [unknown(`links from ${id}`, error, todo)];
+      return [unknown(`links from ${id}`, error, 'use an operator certificate (--as)')];
     }
   });
   return (await Promise.all([here, ...there])).flat();

@@ -17,8 +17,8 @@ export function scoreOf(mixed: number, capacity: number): number {
 
 /**
  * Finds the worker with the highest score for a key in a long list that does not change. A recent key costs a look-up.
- * Any other costs one integer hash per worker: a ring would avoid that, but would assign keys differently from the
- * clients of earlier releases.
+ * Any other costs one integer hash per worker: a ring would avoid that, but would assign keys differently from
+ * `scoreOf`, on which all clients of a cluster must agree.
  */
 export class RendezvousIndex<C extends Hashed> {
   /** Among workers of one capacity, the highest hash has the highest score. */

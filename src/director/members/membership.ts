@@ -131,10 +131,7 @@ export class ClusterMembership {
 
   private async checkGroups(ids: GroupId[], action: MembershipAction, node: NodeId, deadlineMs: number): Promise<void> {
     await forEachConcurrently(ids, CONCURRENT_GROUPS_MAX, async (id) => {
-      await this.changeGroup(id, { action, node }, deadlineMs).catch((thrown: unknown) => {
-        // Leaders before 0.7.0 do not know the action.
-        if (RpcError.from(thrown).reason !== 'INPUT_INVALID') throw thrown;
-      });
+      await this.changeGroup(id, { action, node }, deadlineMs);
     });
   }
 

@@ -15,7 +15,7 @@ export interface Ping {
   readonly type: 'ping';
   readonly seq: number;
   readonly target: NodeId;
-  /** The sender's `MemberTable.checksum`. Missing in relayed pings, and from releases without it. */
+  /** The sender's `MemberTable.checksum`. Missing in relayed pings. */
   readonly checksum?: number;
 }
 

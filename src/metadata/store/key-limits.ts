@@ -30,8 +30,8 @@ export interface LimitedKeys extends KeyLimit {
 
 /**
  * Enforces quotas on key prefixes. The quotas are stored as metadata records. Each director checks its clients' writes
- * before proposing them, so the state machine is unaware of quotas, and directors of older versions do not enforce
- * them. Writes that other directors accept concurrently may exceed a quota.
+ * before proposing them, so the state machine is unaware of quotas. Writes that other directors accept
+ * concurrently may exceed a quota.
  */
 export class KeyLimits {
   private readonly metadata: Pick<MetadataStore, 'machine' | 'watch'> & RecordWriter;

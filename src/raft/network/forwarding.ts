@@ -27,22 +27,11 @@ export async function forwardCommand(
   const { clusterId, clock } = local;
   const isUrgent = priority === 'urgent';
   const options = callOptionsOf(priority, timeoutMs, local.options.compressAboveBytes);
-  const whole = () => sendWhole(channel, encodeProposal({ clusterId, group, isUrgent, command }), options);
   const watch = watchAnswer(channel, clock);
   try {
-    const isLarge = command.length > PART_BYTES_MAX;
-    const reply = await (isLarge
-      ? sendParts(
-          pacer,
-          channel,
-          [encodeProposal({ clusterId, group, isUrgent, command: EMPTY }), command],
-          options,
-        ).catch((error) => {
-          // Earlier versions accept a command only in one message.
-          if (RpcError.from(error).reason === 'METHOD_UNKNOWN') return whole();
-          throw error;
-        })
-      : whole());
+    const reply = await (command.length > PART_BYTES_MAX
+      ? sendParts(pacer, channel, [encodeProposal({ clusterId, group, isUrgent, command: EMPTY }), command], options)
+      : sendWhole(channel, encodeProposal({ clusterId, group, isUrgent, command }), options));
     if (reply instanceof Uint8Array) return reply;
   } finally {
     watch.cancel();

@@ -27,7 +27,7 @@ export class Departure {
     if (hasRecord) await this.notify(SET_STATE, { ...this.worker, state: 'draining' });
   }
 
-  /** The record is active again if it is new, or if the director is of an earlier version. */
+  /** A new record is active again. */
   onRegistered(): void {
     if (this.isDraining) void this.drain(true);
   }

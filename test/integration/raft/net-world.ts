@@ -25,7 +25,7 @@ import {
   type Term,
 } from '../../../src/raft/index.js';
 import type { ChunkDeflate } from '../../../src/raft/network/snapshots/chunk-packer.js';
-import { ChannelPool, type Implementation } from '../../../src/rpc/index.js';
+import { ChannelPool } from '../../../src/rpc/index.js';
 import { systemClock, systemRandom } from '../../../src/system/index.js';
 import {
   createMemoryNetwork,
@@ -99,8 +99,6 @@ export interface DirectorOptions {
   readonly knowsPeers?: boolean;
   readonly connectionAgeMsMax?: number;
   readonly deflate?: ChunkDeflate;
-  /** Whether it accepts forwarded commands only in one piece, as versions up to 0.2.0 do. */
-  readonly takesNoParts?: boolean;
   /** Lets a test in virtual time pause the director. */
   readonly process?: SimulatedProcess;
 }
@@ -169,8 +167,7 @@ export abstract class NetWorld {
       deflate: given.deflate,
     });
     const bulkPort = () => bulkEndpoint.address.port;
-    const service = given.takesNoParts === true ? withoutParts(network.service()) : network.service();
-    const server = new RpcServer({ ...rpc, services: [service], bulkPort });
+    const server = new RpcServer({ ...rpc, services: [network.service()], bulkPort });
     endpoint.listen((connection) => server.accept(connection));
     bulkEndpoint.listen((connection) => server.accept(connection));
     const group = new RecordingInbox(0, given.snapshots);
@@ -200,12 +197,6 @@ export abstract class NetWorld {
     }
     this.directors.clear();
   }
-}
-
-function withoutParts({ service, handlers }: Implementation): Implementation {
-  const { proposeParts: _definition, ...methods } = service.methods;
-  const { proposeParts: _handler, ...others } = handlers;
-  return { service: { ...service, methods }, handlers: others };
 }
 
 export class MemoryNetWorld extends NetWorld {

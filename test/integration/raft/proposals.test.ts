@@ -30,14 +30,6 @@ onBothTransports('a proposal for the leader on another node', (current) => {
     expect(Buffer.compare(reply, command)).to.equal(0);
   });
 
-  it('is sent in one piece to a director that does not accept parts', async () => {
-    const world = current();
-    const [a, b] = [await world.director('d1'), await world.director('d2', { takesNoParts: true })];
-    const command = Buffer.alloc(300_000, 7);
-    const reply = await world.run(a.network.forward(b.id, GROUP, command, {}));
-    expect(Buffer.compare(reply, command)).to.equal(0);
-  });
-
   it('fails with the leader’s error', async () => {
     const world = current();
     const [a, b] = [await world.director('d1'), await world.director('d2')];

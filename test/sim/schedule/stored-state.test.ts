@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { pauseSchedule, resumeSchedule, schedule } from '../../../src/schedule/index.js';
+import { resumeSchedule, schedule } from '../../../src/schedule/index.js';
 import { rejects } from '../../support/rejects.js';
 import { readProjectFile } from '../../unit/project/project-root.js';
 import { scheduledCluster } from './scheduled-cluster.js';
@@ -34,17 +34,6 @@ describe('the stored state of a schedule', () => {
     await cluster.run(resumeSchedule(operator.metadata, 'job'));
     await until(60);
     expect(runs).to.deep.equal([40, 20, 30, 50]);
-  });
-
-  it('has format 2 only while a worker of 0.3.0 would misread it', async () => {
-    const { cluster, operator, start, until } = await scheduledCluster('stored');
-    const stored = async () => (await cluster.run(operator.metadata.get(KEY)))?.json();
-    start(() => schedule('job', { every: '1s' }, () => {}));
-    await until(5);
-    await cluster.run(pauseSchedule(operator.metadata, 'job'));
-    expect(await stored()).to.include({ format: 2 });
-    await cluster.run(resumeSchedule(operator.metadata, 'job'));
-    expect(await stored()).to.include({ format: 1 });
   });
 
   it('is left alone in a later format', async () => {

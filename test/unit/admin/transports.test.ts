@@ -8,12 +8,12 @@ function report(id: string, given?: Partial<TransportStatus>): NodeReport {
 }
 
 describe('the report on transports', () => {
-  it('groups nodes by engine, and leaves out those of earlier releases', () => {
+  it('groups nodes by engine, and leaves out those whose endpoint reports none', () => {
     const engines = ['addon', 'matrixai', 'addon', undefined].map((engine, at) => report(`n${at}`, { engine }));
-    expect(formatTransports([...engines, report('old')])).to.equal(
+    expect(formatTransports([...engines, report('custom')])).to.equal(
       'QUIC (addon) on n0, n2; QUIC (@matrixai/quic) on n1; TLS over TCP on n3',
     );
-    expect([formatTransports([report('old')]), fallbacksOf([report('old')])]).to.deep.equal([undefined, []]);
+    expect([formatTransports([report('custom')]), fallbacksOf([report('custom')])]).to.deep.equal([undefined, []]);
   });
 
   it('blames UDP only for pairs in which both have QUIC, and names each pair once', () => {

@@ -9,7 +9,7 @@ describe('the report of a client about failures that only it sees', () => {
     const sent: unknown[] = [];
     const unary = (_method: unknown, report: unknown): Promise<unknown> => {
       sent.push(report);
-      return Promise.reject(new Error('an older director does not know the method'));
+      return Promise.reject(new Error('the director has failed'));
     };
     const reporter = new ClientReporter({ director: { unary } as unknown as NodeChannel, isConnected: true }, clock);
     for (let call = 0; call < 100; call += 1) reporter.reportUnserved('text.count');

@@ -219,7 +219,7 @@ export class DirectorSelector {
 
 /**
  * Whether another director may do better: this one may be broken, have rejected the request before a handler saw it (it
- * is at capacity, or older than the client), or know no leader, perhaps because it is partitioned.
+ * is at capacity, for example), or know no leader, perhaps because it is partitioned.
  */
 function shouldSwitchDirector({ reason }: RpcError): boolean {
   const { arrived, againstPeer } = REASONS[reason];

@@ -25,7 +25,7 @@ export class RemoteWatches {
   private readonly deps: RemoteWatchesDependencies;
   private readonly silence: WatchSilence;
   private readonly streams = new Map<KnownDirector, SharedStream>();
-  /** Until this time, new watches on a director use separate streams. It may have been upgraded by then. */
+  /** Until this time, new watches on a director use separate streams. */
   private readonly separateUntilMs = new WeakMap<KnownDirector, number>();
   private warnedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -159,11 +159,11 @@ export class RemoteWatches {
 }
 
 /**
- * Whether the error of a shared stream means that watches need separate streams: the director runs an older version, or
- * a message exceeds `rpc.messageBytesMax`, which must end only the affected watch.
+ * Whether the error of a shared stream means that watches need separate streams: a message exceeds
+ * `rpc.messageBytesMax`, which must end only the affected watch.
  */
 function forbidsSharing({ reason }: RpcError): boolean {
-  return reason === 'METHOD_UNKNOWN' || reason === 'MESSAGE_TOO_LARGE';
+  return reason === 'MESSAGE_TOO_LARGE';
 }
 
 /** @throws RpcError `PEER_VIOLATION` */

@@ -44,6 +44,7 @@ function status(id: string, groups: readonly GroupStatus[]): ClusterStatus {
     version: '1',
     address: `127.0.0.1:740${id.slice(1)}`,
     uptimeMs: 5,
+    wallMs: 0,
     leaseMs: 3_000,
     clusterId: 'c',
     workers: { active: 1, draining: 0 },

@@ -14,7 +14,12 @@ describe('the reply to a leader query', () => {
     listeners.emit({} as LeadershipView);
   };
   const ask = async (request: unknown): Promise<string | undefined> => {
-    const now = (): LeaderReply => ({ term: 1, directors: [], ...(leader === undefined ? {} : { leader }) });
+    const now = (): LeaderReply => ({
+      term: 1,
+      directors: [],
+      ignoresLateCopies: true,
+      ...(leader === undefined ? {} : { leader }),
+    });
     const group = { onLeadership: (listener: (view: LeadershipView) => void) => listeners.add(listener) };
     return (await leaderReply({ group, clock, now }, request)).leader;
   };

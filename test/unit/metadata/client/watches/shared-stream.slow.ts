@@ -139,20 +139,6 @@ describe('the watches of one client', () => {
     expect(told.map(String)).to.deep.equal(['MESSAGE_TOO_LARGE undefined', '2 short']);
   });
 
-  it('have a call each at a director of an earlier version, and share one at the next', async () => {
-    const { metadata } = start({ directors: 2, earlier: 1 });
-    const watches = Array.from({ length: 5 }, () => metadata.watch('k'));
-    await ready(watches);
-    const told = watches.map(read);
-    await put('k');
-    expect(calls()).to.deep.equal([0, 5]);
-    await cluster.director(1).stop();
-    await put('k');
-    await cluster.clock.advance(5_000);
-    expect(new Set(told.map(String))).to.deep.equal(new Set(['1 k,2 k']));
-    expect(calls()).to.deep.equal([1, 0]);
-  });
-
   it('leave a director that has lost the leader', async () => {
     const { metadata } = start({ directors: 2 });
     const watches = [metadata.watch('k'), metadata.watch('k')];
@@ -169,7 +155,7 @@ describe('the watches of one client', () => {
     const old = metadata.watch('k');
     await ready([old]);
     const { server } = cluster.leader;
-    // A director before 0.7.0 does not move the watches of a retired connection.
+    // Keeps the watches on the retired connection.
     for (const caller of server.callers) caller.retire = () => {};
     await cluster.clock.advance(3_600_000);
     expect(server.connectionCount).to.equal(2);
