@@ -67,11 +67,11 @@ export interface PoolSettings {
   readonly terminateWithAddons: boolean;
 }
 
-/** Earlier releases of the package declare no `kind`, and the command line can change it, and with it a default. */
+/** The settings before their defaults are applied, because the command line can change `kind`, and with it a default. */
 interface DeclaredSettings
   extends Pick<PoolSettings, 'module' | 'threads' | 'graceMs'>,
     Omit<ThreadOptions, 'threads' | 'graceMs'> {
-  readonly kind?: PoolSettings['kind'];
+  readonly kind: PoolSettings['kind'];
 }
 
 export interface ThreadedImplementation extends Implementation {
@@ -136,7 +136,7 @@ export function isThreaded(implementation: Implementation): implementation is Th
 }
 
 export function poolSettings({ inThreads: declared }: ThreadedImplementation): PoolSettings {
-  const { module, kind = 'thread', threads, graceMs, whenBroken = 'unready', terminateWithAddons = true } = declared;
+  const { module, kind, threads, graceMs, whenBroken = 'unready', terminateWithAddons = true } = declared;
   const killPrograms = declared.killPrograms ?? (kind === 'thread' ? 'attached' : 'all');
   return { module, kind, threads, graceMs, killPrograms, whenBroken, terminateWithAddons };
 }
@@ -165,7 +165,10 @@ function moduleUrl(module: URL | string, { caller }: Names): string {
   );
 }
 
-function checkedOptions(options: PoolOptions, { caller, size, choices }: Names): Omit<DeclaredSettings, 'module'> {
+function checkedOptions(
+  options: PoolOptions,
+  { caller, size, choices }: Names,
+): Omit<DeclaredSettings, 'module' | 'kind'> {
   const invalid = (message: string) => new FlotillaError('OPTION_INVALID', message);
   if (!isRecord(options as unknown))
     throw invalid(`the options of ${caller} must be an object, such as { ${size}: 4 }`);
