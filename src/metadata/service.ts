@@ -26,7 +26,10 @@ export interface LeaderReply {
   readonly term: number;
   /** `HOST:PORT` of all directors. */
   readonly directors: readonly string[];
-  /** Leaders ignore the late copy of a job request. Without this field, nodes of the previous release move no request to another director. */
+  /**
+   * Leaders ignore the late copy of a job request. Without this field, nodes of the previous release move no request to
+   * another director.
+   */
   readonly ignoresLateCopies: true;
 }
 
