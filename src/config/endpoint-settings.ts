@@ -82,7 +82,6 @@ export function channelSettings(
 ) {
   const { rpc, compression, reconnect } = settings;
   const { connectionAgeMsMax } = settings.transport;
-  const { main, bulk } = endpointSettings(settings);
   return {
     classTimeoutsMs: classTimeoutsMs(settings),
     messageBytesMax: rpc.messageBytesMax,
@@ -94,16 +93,7 @@ export function channelSettings(
     // A connection is replaced before the other side, which has the same settings, closes it.
     connectionAgeMsMax: connectionAgeMsMax === 0 ? Number.POSITIVE_INFINITY : connectionAgeMsMax,
     connectionStreamsMax: LIMITS.connectionStreamsMax / 2,
-    unreadStreamsMax: { main: unreadStreamsMaxOf(main), bulk: unreadStreamsMaxOf(bulk) },
   };
-}
-
-/**
- * The number of unread streams (at least 1) that fill half of a connection's guaranteed capacity. That capacity is half
- * of its window, because quiche extends the window only after half of it has been read.
- */
-function unreadStreamsMaxOf({ connectionWindowBytes, streamWindowBytes }: TransportSettings): number {
-  return Math.max(1, Math.floor(connectionWindowBytes / (4 * streamWindowBytes)));
 }
 
 /** Returns `undefined` if server streams count as calls: a lowered concurrency limit is meant for all work of the node. */

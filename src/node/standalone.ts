@@ -181,7 +181,6 @@ function channelOptions(options: ChannelOptions): CompleteChannelOptions {
     retry: { attemptsMax, backoff, budget: new RetryBudget(budget), ...given.retry },
     connectionAgeMsMax: given.connectionAgeMsMax ?? CHANNEL.connectionAgeMsMax,
     connectionStreamsMax: given.connectionStreamsMax ?? CHANNEL.connectionStreamsMax,
-    unreadStreamsMax: CHANNEL.unreadStreamsMax,
   };
 }
 

@@ -171,8 +171,6 @@ export interface NodeChannel extends Caller {
   readonly latency: ClassLatency;
   /** The hello of the peer; `undefined` until it has arrived on the current connection. */
   readonly hello?: object | undefined;
-  /** Whether the hello of the peer has arrived, and lists a feature. @internal */
-  supports?(feature: string): boolean;
   /** Whether calls of a method wait behind other large requests. @internal */
   hasQueuedUploads?(method: string): boolean;
   /** Whether the connection was resumed with a session ticket. */

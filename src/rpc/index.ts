@@ -137,7 +137,6 @@ export {
 export { hasRequest, type Messages, messagesOf, type RequestAndMessages, withMessages } from './stream-input.js';
 export { printableReason, readUnready, unreadyError, unreadyReasonOf } from './unready.js';
 export { LANE_PAYLOAD_MAX } from './wire/frame.js';
-export { ANY_SLOT_FEATURE } from './wire/hello.js';
 export { DIALECT } from './wire/marks.js';
 export { decodeMessage, encodeMessage, joinedMessage } from './wire/message.js';
 export { isBytes } from './wire/sendable.js';

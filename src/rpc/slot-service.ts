@@ -33,7 +33,7 @@ const keyRequestSchema = v.object({ key: keySchema, ...waitingEntries });
 const requestSchema = v.object({
   method: methodSchema,
   ...waitingEntries,
-  /** The same by fairness key, for the keys that are next. Missing if no call has a key. Workers before 0.4.0 ignore it. */
+  /** The same by fairness key, for the keys that are next. Missing if no call has a key. */
   keys: v.optional(v.pipe(v.array(v.unknown()), v.maxLength(KEYS_PER_REQUEST_MAX), v.array(keyRequestSchema))),
   /** Whether the worker should answer with `isFull` if it cannot grant all of them immediately. */
   isProbe: v.boolean(),
@@ -49,7 +49,7 @@ const grantSchema = v.object({
   /** The fairness key for which each slot is reserved, if the request had keys. */
   keys: v.optional(v.array(keySchema)),
   concurrencyPerKey: v.optional(v.pipe(countSchema, v.minValue(1))),
-  /** Why the worker grants no slots for now. The request stays open, because clients before 0.5.0 ignore this. */
+  /** Why the worker grants no slots for now. The request stays open. */
   unready: v.optional(v.string()),
 });
 
@@ -61,7 +61,6 @@ export type SlotGrant = v.InferOutput<typeof grantSchema>;
 /**
  * Binds waiting calls to workers late, as in Sparrow (Ousterhout et al. 2013). A client reports to the workers how many
  * calls it has waiting, a worker reserves each slot that becomes free for one client, and only then is a call sent.
- * Workers before 0.3.0 do not have this service.
  */
 export const SlotService = defineService('flotilla.slots', {
   exchange: bidiStream<SlotRequest, SlotGrant>({

@@ -1,12 +1,20 @@
 /** The errors of calls whose connection has ended, or could not be made. */
-import { deniedIn, RPC_REASONS, RpcError, type RpcReason, setOrigin, showsConnectionLimit } from '../../base/index.js';
+import {
+  CLOSE_CODES,
+  deniedIn,
+  RPC_REASONS,
+  RpcError,
+  type RpcReason,
+  setOrigin,
+  showsConnectionLimit,
+} from '../../base/index.js';
 import type { CloseReason } from '../../transport/index.js';
 
 /**
  * The error of a call that was in flight when its connection ended. A call sent as 0-RTT data may have been executed
  * even if the handshake did not complete, unless the peer rejected this node's certificate. In TLS 1.3 the peer does
  * that after this side's handshake is complete, and before it reads any call. The same holds for a peer that is at a
- * connection limit.
+ * connection limit, or that refuses this node's version.
  *
  * @param hasHelloAck whether the peer has answered the hello
  */
@@ -30,7 +38,9 @@ function errorOf(reason: CloseReason, target: string, maybeExecuted: boolean, ha
   const isAtLimit = reason.reason === 'OVERLOADED' && showsConnectionLimit(reason.message);
   // This node may learn that the peer is denied after it has sent calls.
   const isRevoked = maybeExecuted && reason.by === 'local' && deniedIn(reason.message) !== undefined;
-  const isRejected = (reason.reason === 'UNAUTHENTICATED' || isAtLimit) && !hasHelloAck && !isRevoked;
+  const isVersionRefused = reason.by === 'peer' && isVersionMismatch(reason);
+  const isRejected =
+    (reason.reason === 'UNAUTHENTICATED' || isAtLimit || isVersionRefused) && !hasHelloAck && !isRevoked;
   if (isRejected || (!reason.wasOpen && !maybeExecuted)) return connectError(reason, target);
   const how = CLOSE_DESCRIPTIONS[reason.by];
   return RpcError.of(
@@ -41,6 +51,11 @@ function errorOf(reason: CloseReason, target: string, maybeExecuted: boolean, ha
       details: { by: reason.by, closeCode: reason.code },
     },
   );
+}
+
+/** Whether one side has closed the connection because the two run releases that cannot work together. */
+export function isVersionMismatch({ by, code }: CloseReason): boolean {
+  return by !== 'transport' && code === CLOSE_CODES.VERSION_UNSUPPORTED;
 }
 
 /** The error of a call for which no connection could be made. */

@@ -11,6 +11,7 @@ import { backoffMs } from '../retry.js';
 import type { HelloAck } from '../wire/hello.js';
 import { connectToHost } from './address-race.js';
 import { ClientConnection, type ConnectionOwner } from './connection.js';
+import { isVersionMismatch } from './connection-errors.js';
 import { Dialer } from './dialer.js';
 import type { ChannelOptions } from './options.js';
 import { SuspectConnection } from './suspect-connection.js';
@@ -101,8 +102,8 @@ export class ConnectionManager implements ConnectionOwner {
   private readonly bulkCallsLeft = new Map<string, number>();
   /** The number of consecutive failed attempts. */
   private attempt = 0;
-  /** Whether a connection limit has been logged since the peer last accepted a hello. */
-  private hasWarnedOfLimit = false;
+  /** Whether a connection limit or an unsupported version has been logged since the peer last accepted a hello. */
+  private hasWarned = false;
   private timer: Timer | undefined;
   /** The connection that was `current` until the peer fell silent. */
   private suspect: SuspectConnection | undefined;
@@ -290,7 +291,7 @@ export class ConnectionManager implements ConnectionOwner {
     if (connection !== this.current) return;
     // Resetting this at the handshake would remove the backoff for a peer that rejects the hello.
     this.attempt = 0;
-    this.hasWarnedOfLimit = false;
+    this.hasWarned = false;
     this.onPeerIdentified(unmapIpv4((connection.remote ?? this.options.target.address).host), ack);
     this.setDraining(ack.draining);
     this.listener.onBulkSettled();
@@ -380,12 +381,7 @@ export class ConnectionManager implements ConnectionOwner {
   }
 
   private open(endpoint: StreamEndpoint, target: ChannelOptions['target'] & ConnectTarget): ClientConnection {
-    const connection = new ClientConnection(
-      this,
-      this.options,
-      target,
-      endpoint === this.options.endpoint ? 'main' : 'bulk',
-    );
+    const connection = new ClientConnection(this, this.options, target);
     const keepsOrder = this.options.lanes === 1;
     connection.connect(target.address, (pace) =>
       connectToHost(this.options, endpoint, { ...pace, ...target, keepsOrder }, connection, this.lastPeer?.host),
@@ -548,10 +544,11 @@ export class ConnectionManager implements ConnectionOwner {
   }
 
   private unavailable(reason: CloseReason): void {
-    const isNewLimit = showsConnectionLimit(reason.message) && !this.hasWarnedOfLimit;
-    this.hasWarnedOfLimit ||= isNewLimit;
+    const needsOperator = showsConnectionLimit(reason.message) || isVersionMismatch(reason);
+    const shouldWarn = needsOperator && !this.hasWarned;
+    this.hasWarned ||= shouldWarn;
     this.lastFailure = reason;
-    this.options.logger[isNewLimit ? 'warn' : 'debug']({ reason: reason.message }, 'not connected');
+    this.options.logger[shouldWarn ? 'warn' : 'debug']({ reason: reason.message }, 'not connected');
     this.setState('unavailable');
     this.listener.onUnavailable(reason);
     this.schedule(() => this.dial());

@@ -44,7 +44,15 @@ import {
   writeTimestamp,
 } from '../wire/frame.js';
 import type { FrameFault } from '../wire/frame-reader.js';
-import { dialectOf, FEATURES, type HelloAck, isSameWorker, PROTOCOL_VERSIONS, parseHelloAck } from '../wire/hello.js';
+import {
+  dialectOf,
+  FEATURES,
+  type HelloAck,
+  isSameWorker,
+  outdatedNode,
+  PROTOCOL_VERSIONS,
+  parseHelloAck,
+} from '../wire/hello.js';
 import { DIALECT, type Dialect } from '../wire/marks.js';
 import { countedBytes, decodeMessage, type EncodedMessage, encodeMessage } from '../wire/message.js';
 import { messageSize } from '../wire/packed-format.js';
@@ -56,7 +64,6 @@ import { type ClientLane, type ClientLaneOwner, ClientLanes } from './lane.js';
 import type { ChannelOptions } from './options.js';
 import { ReplyStream } from './reply-stream.js';
 import { TimestampClock } from './timestamp-clock.js';
-import { UnreadStreams } from './unread-streams.js';
 
 /**
  * The client's side of one connection: the hello, the lanes and the in-flight calls. It does not reconnect; that is the
@@ -67,8 +74,6 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   readonly options: ChannelOptions;
   /** Names the peer in error messages. */
   readonly name: string;
-  /** The streams that are paused in the transport. */
-  readonly unread: UnreadStreams;
   readonly probes: DelayProbes;
   /** Set by {@link connect}. */
   dial: Dial | undefined;
@@ -104,13 +109,11 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   /** The number of calls with their own stream that this connection has carried. */
   private streamCalls = 0;
 
-  /** @param socket the socket of this node that the connection uses */
-  constructor(owner: ConnectionOwner, options: ChannelOptions, target: ConnectTarget, socket: 'main' | 'bulk') {
+  constructor(owner: ConnectionOwner, options: ChannelOptions, target: ConnectTarget) {
     this.owner = owner;
     this.options = options;
     this.name = targetName(target);
     this.calls = new CallTable(options.allCalls);
-    this.unread = new UnreadStreams(options.clock, options.unreadStreamsMax[socket], () => owner.onWornOut(this));
     this.probes = new DelayProbes(options.clock);
     this.timestamps = new TimestampClock(options.clock);
     this.readMs = options.clock.nowMs();
@@ -225,7 +228,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     return undefined;
   }
 
-  /** Whether a call must wait for the server's hello, because its `queueTimeoutMs` needs features. Later calls then wait too. */
+  /** Whether a call must wait for the server's hello, because its `queueTimeoutMs` needs a feature. Later calls then wait too. */
   holdsUntilHello(options: CallOptions | undefined): boolean {
     if (this.ack !== undefined || options?.queueBudget === undefined) return false;
     this.hasWaitingCalls = true;
@@ -457,6 +460,10 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
       this.close(CLOSE_CODES.UNAUTHENTICATED, `the node at this address is ${ack.id}, not ${id}`);
       return false;
     }
+    if (ack.windowBytes === undefined) {
+      this.close(CLOSE_CODES.VERSION_UNSUPPORTED, outdatedNode(ack));
+      return false;
+    }
     this.ack = ack;
     this.dial?.stopWatchingForPauses();
     this.dialect = dialectOf(ack);
@@ -490,7 +497,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     appendMessage(lane.out, encodeMessage(hello));
     endFrame(lane.out, mark);
     lane.written(mark, false);
-    // The first reading of this clock, to which the server relates the timestamps of calls. Older servers skip it.
+    // The first reading of this clock, to which the server relates the timestamps of calls.
     this.sendClock();
   }
 

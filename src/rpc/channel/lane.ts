@@ -32,7 +32,7 @@ import {
   writeTimestamp,
 } from '../wire/frame.js';
 import { type FrameFault, type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
-import { CLOCK_FEATURE, type HelloAck, QUEUE_TIMEOUT_FEATURE } from '../wire/hello.js';
+import type { HelloAck } from '../wire/hello.js';
 import { countedBytes, type EncodedMessage, encodedBytes } from '../wire/message.js';
 import type { TimestampClock } from './timestamp-clock.js';
 
@@ -146,10 +146,9 @@ export class ClientLanes {
   private readonly compression: CompressionPolicy;
   /** Until the server's hello has arrived, methods are called by name, without compression or a timestamp. */
   private readonly methodNumbers = new Map<string, number>();
-  private mayCompress = false;
+  /** Optional features may be used only after the server's hello. */
+  private hasHello = false;
   private readonly timestamps: TimestampClock;
-  private sendsTimestamps = false;
-  private sendsQueueBudgets = false;
   private cursor = 0;
 
   private constructor(
@@ -195,11 +194,9 @@ export class ClientLanes {
     return (this.data[this.cursor] as ClientLane).out.length > 0;
   }
 
-  onHello({ methods, features }: HelloAck): void {
+  onHello({ methods }: HelloAck): void {
     for (const [number, name] of methods.entries()) this.methodNumbers.set(name, number);
-    this.mayCompress = features.includes(this.compression.algorithm);
-    this.sendsTimestamps = features.includes(CLOCK_FEATURE);
-    this.sendsQueueBudgets = features.includes(QUEUE_TIMEOUT_FEATURE);
+    this.hasHello = true;
   }
 
   /** The lane for requests that must arrive in order. Low-priority writes have a header, and must not delay the others. */
@@ -236,7 +233,7 @@ export class ClientLanes {
     nowMs: number,
   ): void {
     const { algorithm, aboveBytes } = this.compression;
-    const isCompressed = this.mayCompress && countedBytes(encoded) > compressAboveBytes(options, aboveBytes);
+    const isCompressed = this.hasHello && countedBytes(encoded) > compressAboveBytes(options, aboveBytes);
     const compressed = isCompressed ? compressMessage(encoded, algorithm) : undefined;
     const flags = compressed === undefined ? 0 : FLAG.COMPRESSED;
     const mark = this.begin(out, FRAME.REQUEST, flags, id, method, options, deadlineMs, nowMs);
@@ -259,14 +256,14 @@ export class ClientLanes {
     endFrame(out, this.begin(out, FRAME.OPEN, flags, id, method, options, deadlineMs, nowMs));
   }
 
-  /** How the messages of a call with its own stream are compressed. The call may begin before the peer's features are known. */
+  /** How the messages of a call with its own stream are compressed. The call may begin before the server's hello. */
   compressionOf({ definition }: MethodRef, options: CallOptions | undefined): Compression {
     const aboveBytes = compressAboveBytes(options, compressionOf(this.compression, definition).aboveBytes);
-    const mayCompress = (): boolean => this.mayCompress;
+    const hasHello = (): boolean => this.hasHello;
     return {
       algorithm: this.compression.algorithm,
       get aboveBytes() {
-        return mayCompress() ? aboveBytes : Number.POSITIVE_INFINITY;
+        return hasHello() ? aboveBytes : Number.POSITIVE_INFINITY;
       },
     };
   }
@@ -283,12 +280,12 @@ export class ClientLanes {
   ): number {
     const number = this.methodNumbers.get(name);
     let headers = options === undefined ? undefined : headersWithKey(name, options);
-    if (options?.queueBudget !== undefined && this.sendsQueueBudgets) {
+    if (options?.queueBudget !== undefined && this.hasHello) {
       headers = Object.assign({}, headers, { [QUEUE_HEADER]: options.queueBudget.header(nowMs) });
     }
     let flags = payloadFlags | (number === undefined ? FLAG.NAMED : 0) | (headers === undefined ? 0 : FLAG.HEADERS);
     if (this.isOwn && options?.context !== undefined) flags |= FLAG.NESTED;
-    const sentMs = this.sendsTimestamps ? this.timestamps.ofCall(nowMs) : Number.NaN;
+    const sentMs = this.hasHello ? this.timestamps.ofCall(nowMs) : Number.NaN;
     const hasTimestamp = !Number.isNaN(sentMs);
     const mark = beginFrame(out, type, hasTimestamp ? flags | FLAG.TIMESTAMP : flags, id);
     if (hasTimestamp) writeTimestamp(out, sentMs);

@@ -41,8 +41,6 @@ export interface ChannelOptions {
   readonly messageBytesMax: number;
   /** How requests are compressed. Calls with `compress: true` are always compressed. */
   readonly compression: CompressionPolicy;
-  /** The number of streams that use up half of a connection's window when nobody reads them, by socket. */
-  readonly unreadStreamsMax: { readonly main: number; readonly bulk: number };
   /** The number of data lanes. With more lanes, a lost packet delays fewer calls. Fewer lanes save a little memory. */
   readonly lanes: number;
   readonly reconnect: BackoffOptions;

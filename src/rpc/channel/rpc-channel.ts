@@ -129,11 +129,6 @@ export class CompleteRpcChannel implements Caller {
     return this.connections.current?.heardMs ?? Number.NEGATIVE_INFINITY;
   }
 
-  /** Whether the hello of the peer has arrived, and lists a feature. @internal */
-  supports(feature: string): boolean {
-    return this.hello?.features.includes(feature) === true;
-  }
-
   /** Whether calls of a method wait behind other large requests. @internal */
   hasQueuedUploads(method: string): boolean {
     return this.streams.uploads.hasWaiting(method);

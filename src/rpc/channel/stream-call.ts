@@ -32,7 +32,6 @@ import { readErrorBody } from '../wire/error-body.js';
 import { FRAME, readHeaders, STREAM_KIND, streamLengthMax, UNDECIDED_CLASS, writePreamble } from '../wire/frame.js';
 import { type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
 import { messageSize } from '../wire/packed-format.js';
-import { Acceptance } from './acceptance.js';
 import { type InFlightCall, watchSignals } from './call.js';
 import type { ClientConnection } from './connection.js';
 import type { Transfer, UploadOutcome } from './uploads/upload.js';
@@ -63,7 +62,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
   /** Whether the stream has begun as `data`, and may become `bulk`. */
   private readonly isOpenEnded: boolean;
   /** Set while the input is kept for another attempt. */
-  private acceptance: Acceptance | undefined;
+  private keptInput: ResendableSource | undefined;
   private id = -1;
   private ended = false;
   /** Whether this side of the stream has ended. */
@@ -134,10 +133,9 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
 
   /** Sends all messages and ends this side of the stream. If the iterable fails, the call fails with its error. */
   async sendAll(messages: AsyncIterable<unknown> | Iterable<unknown>): Promise<void> {
-    if (messages instanceof ResendableSource && !this.writer.isClosed)
-      this.acceptance = new Acceptance(this.connection, messages);
+    if (messages instanceof ResendableSource && !this.writer.isClosed) this.keptInput = messages;
     try {
-      await this.writer.writeAll(this.acceptance?.messages ?? messages);
+      await this.writer.writeAll(this.keptInput?.beginAttempt() ?? messages);
       if (!this.ended) this.endSide();
     } catch (error) {
       // Closing an input that the server no longer reads can fail its pending read, and the reply is still to come.
@@ -243,7 +241,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
 
   // Methods of FrameSink
 
-  onFrame(type: number, flags: number, callId: number, bytes: Buffer, start: number, end: number): boolean {
+  onFrame(type: number, flags: number, _callId: number, bytes: Buffer, start: number, end: number): boolean {
     if (this.ended) return false;
     try {
       switch (type) {
@@ -267,7 +265,6 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
         case FRAME.ERROR:
           this.connection.readLoad(bytes, start, end);
           this.answered = true;
-          this.acceptance?.onErrorFrame(callId);
           this.end(readErrorBody(bytes, start, end, this.onHeaders));
           return false;
         case FRAME.HEADERS: {
@@ -295,9 +292,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
     const { connection, stream, flow } = this;
     const onAbandoned = (): void => this.abandon(CLOSE_CODES.CANCELLED);
     if (!hasStreamResult(definition.kind)) return new MessageQueue(undefined, onAbandoned);
-    const window = new ReceiveWindow(flow.windows, connection.unread.watch(stream), this.id, (error) =>
-      queue.evict(error),
-    );
+    const window = new ReceiveWindow(flow.windows, stream, this.id, (error) => queue.evict(error));
     const queue = new MessageQueue(window, onAbandoned);
     queue.overdueError = () => {
       if (this.signal?.aborted === true) return abortError(this.signal, true);
@@ -314,9 +309,10 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
     this.end(setOrigin(unsent, originOf(failure)));
   }
 
+  /** A handler has used the input, or may have, so no other attempt can send it. */
   private onAccepted(): void {
-    this.acceptance?.confirm();
-    this.acceptance = undefined;
+    this.keptInput?.commit();
+    this.keptInput = undefined;
   }
 
   private endSide(): void {
@@ -342,8 +338,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
     if (!serverFinished) this.stream.stop(code);
     // After its END frame, the server no longer reads messages that this side may still be sending.
     if (!serverFinished || !this.sideEnded) this.stream.reset(code);
-    if (error?.maybeExecuted === false) this.acceptance?.onRejected();
-    else this.onAccepted();
+    if (error?.maybeExecuted !== false) this.onAccepted();
     this.writer.close();
     this.replies.finish(error);
     this.onEnd?.(outcome);
@@ -374,7 +369,6 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
     offAbort(this.signal, this.onAbort);
     const id = this.id;
     this.id = -1;
-    this.connection.unread.resumed(this.stream);
     if (id >= 0) this.connection.removeCall(id);
   }
 }

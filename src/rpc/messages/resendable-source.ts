@@ -43,7 +43,7 @@ export class ResendableSource extends MessageSource {
    *
    * @param onLimit called when the attempt has to wait for {@link commit}, because too many bytes are kept
    */
-  beginAttempt(onLimit: () => void): AttemptMessages {
+  beginAttempt(onLimit?: () => void): AttemptMessages {
     let { kept } = this;
     const prefix = [...this.prefix];
     let position = 0;
@@ -62,7 +62,7 @@ export class ResendableSource extends MessageSource {
         const committed = new Promise<void>((resolve) => {
           this.proceed = resolve;
         });
-        onLimit();
+        onLimit?.();
         return committed.then(next);
       }
       position += 1;

@@ -2,8 +2,8 @@
  * Tells how long a request has waited in buffers, from the time at which its client sent it. The two monotonic clocks have
  * unrelated origins. The smallest difference seen so far belongs to a request that did not wait, so any excess is waiting time.
  *
- * A client's clock can also fall behind. It corrects a suspend itself (`TimestampClock`), unless its wall clock has stopped too or
- * it runs 0.5.0. Then every request seems to have waited, and only a round trip can tell the difference.
+ * A client's clock can also fall behind. It corrects a suspend itself (`TimestampClock`), unless its wall clock has stopped too.
+ * Then every request seems to have waited, and only a round trip can tell the difference.
  */
 export class CallerClock {
   private readonly sendProbe: () => void;

@@ -33,7 +33,7 @@ import {
 } from '../wire/frame.js';
 import type { FrameFault } from '../wire/frame-reader.js';
 import { readTimestamp } from '../wire/head-reader.js';
-import { chooseVersion, FEATURES, type Hello, parseHello } from '../wire/hello.js';
+import { chooseVersion, FEATURES, type Hello, outdatedNode, parseHello } from '../wire/hello.js';
 import { decodeMessage, encodeMessage } from '../wire/message.js';
 import { type CallServer, closeForViolation } from './call-server.js';
 import type { CallStopper } from './call-stopper.js';
@@ -224,6 +224,11 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
     }
     if (peer === undefined || peer.role !== hello.role || !certifies(peer, hello.id)) {
       this.connection.close(CLOSE_CODES.UNAUTHENTICATED, 'the node id in the hello does not match the certificate');
+      return false;
+    }
+    if (hello.role !== 'client' && hello.windowBytes === undefined) {
+      this.server.limitLog.warn('refused a node of an earlier release', hello, outdatedNode(hello));
+      this.connection.close(CLOSE_CODES.VERSION_UNSUPPORTED, outdatedNode(hello));
       return false;
     }
     const control = { out: lane.out, written: (_mark: number, now: boolean): void => lane.flush(now) };

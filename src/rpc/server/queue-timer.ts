@@ -91,7 +91,7 @@ export class QueueTimer {
 
   private error(): RpcError {
     const error = queueTimeoutError(this.call.method, this.limitMs, `it was waiting for ${this.awaited}`);
-    // An older client would take an unknown limit for a lack of slots, and retry at the same worker.
+    // A client without the feature would take an unknown limit for a lack of slots, and retry at the same worker.
     return this.host.supports(QUEUE_TIMEOUT_FEATURE) ? error : error.copy({ details: { limit: 'deadline' } });
   }
 }

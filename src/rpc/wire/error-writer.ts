@@ -35,7 +35,7 @@ export function writeErrorBody(
  */
 function encodeError(error: RpcError, dialect: Dialect, headers: Headers | undefined): EncodedMessage {
   const { message, details } = error;
-  // Without an origin, the server's own rejection of an input would pass for that of a handler before 0.6.0.
+  // The wire protocol takes a rejected input without an origin for a handler's rejection, but this one is the server's own.
   const origin = wireOrigin(originOf(error)) ?? (error.reason === 'INPUT_INVALID' ? 'schema' : undefined);
   const rejectedInput = rejectedInputOf(error);
   const fields = {

@@ -45,7 +45,7 @@ export const FRAME = {
   REPLY: 0x11,
   ERROR: 0x12,
   CANCEL: 0x13,
-  // 0x14 and 0x15 are reserved: version 0.2.0 uses them for the feature `fetch`.
+  // 0x14 and 0x15 are reserved by the wire protocol.
   /** Stop and restart the replies of a call stream. Sent on the control lane to servers with the feature `pause` but no credit. */
   PAUSE: 0x16,
   CONTINUE: 0x17,
@@ -97,7 +97,7 @@ export const STREAM_KIND = {
   CALL: 0x03,
   /** Unidirectional, from the server: one REPLY that is too large for its lane. */
   REPLY: 0x04,
-  // 0x05 is reserved: version 0.2.0 uses it for the feature `fetch`.
+  // 0x05 is reserved by the wire protocol.
 } as const;
 
 export const PREAMBLE_BYTES = 2;

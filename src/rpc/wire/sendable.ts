@@ -146,7 +146,7 @@ export class Translation {
     const mark = typedArrayMarks.get(type);
     if (mark === undefined) throw this.unsendable(withArticle(type));
     if (!this.uses(DIALECT.TYPED_ARRAYS))
-      throw this.error(`is ${withArticle(type)}, which a node before 0.4.0 cannot decode`);
+      throw this.error(`is ${withArticle(type)}, which a peer without the feature typed-arrays cannot decode`);
     return mark(new Uint8Array(buffer, byteOffset, byteLength));
   }
 

@@ -11,7 +11,7 @@ import {
 import { EndpointCounters } from '../endpoint-counters.js';
 import { USABLE_SHARE } from '../idle-expiry.js';
 import type { SessionStore } from '../session-store.js';
-import { MemoryConnection, type MemoryConnectionHost, type PacketNetwork } from './connection.js';
+import { MemoryConnection, type PacketNetwork } from './connection.js';
 import { ClientHandshake, type ClientHello, reasonToReject, ServerHandshake } from './handshake.js';
 import type { MemoryNetworkOptions } from './options.js';
 import { addressKey } from './path.js';
@@ -41,7 +41,7 @@ export interface EndpointProcess extends Clock {
 }
 
 /** An endpoint in a `MemoryNetwork`, created by `createEndpoint`. */
-export class MemoryEndpoint implements NodeEndpoint, MemoryConnectionHost {
+export class MemoryEndpoint implements NodeEndpoint {
   readonly address: SocketAddress;
   readonly identity: PeerIdentity;
   readonly counters = new EndpointCounters();

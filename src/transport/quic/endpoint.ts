@@ -91,7 +91,7 @@ export async function createQuicEndpoint(options: QuicEndpointOptions): Promise<
  * each outbound connection. `setTicketKey` and `reloadTls` renew keys and certificates. `close` shuts everything down.
  * Its connections see it only as a {@link QuicConnectionHost}.
  */
-export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implements NodeEndpoint, QuicConnectionHost {
+export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implements NodeEndpoint {
   readonly engine: EngineName;
   /** @internal */
   readonly backdatesPackets: boolean;

@@ -335,8 +335,7 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
    * acknowledgements are invisible here, so a link must carry bytes in both directions. For example, while calls use
    * the bulk link, the control link carries only the server's credits, and without a PING the server would time it out.
    *
-   * The client's keep-alives do that. They may be disabled, and release 0.3.0 sends them only when it receives nothing,
-   * so while streams are in use, either side also pings a quiet link.
+   * The client's keep-alives do that. They may be disabled, so while streams are in use, either side also pings a quiet link.
    */
   private checkLiveness(link: TcpLink, nowMs: number): void {
     const { idleTimeoutMs } = this;

@@ -14,9 +14,9 @@ export interface Greeting {
   readonly idleTimeoutMs: number;
   /** The intermediates of a client's certificate, in DER. A resumed handshake does not carry them. */
   readonly intermediates: readonly Buffer[];
-  /** Whether the client opens the link for bulk streams. Release 0.3.0 neither sends nor reads this. */
+  /** Whether the client opens the link for bulk streams. The wire protocol makes this optional. */
   readonly isBulk?: boolean;
-  /** Whether the sender knows the notice `WORN_OUT`, as releases from 0.7.0 on do. */
+  /** Whether the sender knows the notice `WORN_OUT`. The wire protocol makes this optional. */
   readonly isReplaceable?: boolean;
 }
 

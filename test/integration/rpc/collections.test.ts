@@ -35,15 +35,15 @@ const SENT = {
   cut: 'a\ud83d',
   words: { ['__proto__']: 1 },
 };
-/** The test decodes a plain map as earlier versions do, which rename the key. */
+/** The test decodes a plain map without marks, which renames the key. */
 const INEXACT = { ...SENT, cents: 5, cut: 'a\ufffd', words: { __proto_: 1 } };
 const UNMARKED = { ...INEXACT, map: { a: [1, 2], 7: 'b', 1.5: 'c', [2 ** 40]: 'd' } };
 
 /** The features in the hellos of each kind of peer, and what it receives. */
 const PEERS = [
-  ['version 0.1.0', ['deflate-raw', 'gzip'], UNMARKED],
+  ['a peer that only decompresses', ['deflate-raw', 'gzip'], UNMARKED],
   ['a peer without features', [], UNMARKED],
-  ['version 0.2.0', ['deflate-raw', 'gzip', 'heartbeat'], INEXACT],
+  ['a peer that names `heartbeat`', ['deflate-raw', 'gzip', 'heartbeat'], INEXACT],
   ['a peer that names only `collections`', ['collections'], INEXACT],
   ['a peer that names only `exact`', ['exact'], SENT],
 ] as const;

@@ -124,7 +124,6 @@ describe('one QUIC connection with loss, cancellations, deadlines and slow reade
         logger: silentLogger,
         retry: { ...settings.retry, attemptsMax: 1, budget: new RetryBudget(settings.retry.budget) },
         // Unread streams would make the channel move to a new connection.
-        unreadStreamsMax: { main: 1_000, bulk: 1_000 },
       });
       const caller = clientOf(channel);
       try {

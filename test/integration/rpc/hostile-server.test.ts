@@ -23,7 +23,15 @@ const Target = defineService('target', {
 });
 
 const MiB = 2 ** 20;
-const ACK = { version: 1, features: [], id: 'w1', role: 'worker', messageBytesMax: 4_000_000, methods: [] };
+const ACK = {
+  version: 1,
+  features: [],
+  id: 'w1',
+  role: 'worker',
+  messageBytesMax: 4_000_000,
+  windowBytes: 4_000_000,
+  methods: [],
+};
 
 /** A minimal fake server that records what clients send and replies as the test directs. */
 class RawServer extends RecordingConnection {
@@ -272,7 +280,7 @@ describe('a client with little memory for buffers', () => {
     await honest.close();
   });
 
-  it('disconnects from a server that withholds the last byte of its messages, and continues with another', async () => {
+  it('fails the calls to a server that withholds the last byte of its messages, and continues with another', async () => {
     const servers: RawServer[] = [];
     world.serverEndpoint.listen((connection) => {
       const server = new RawServer(connection);
@@ -289,13 +297,15 @@ describe('a client with little memory for buffers', () => {
     const other = serviceClient(Target, world.channel({ ...options, target }));
     expect(await other.ask(1)).to.equal(1);
 
-    const attacked = serviceClient(Target, world.channel(options));
-    const calls = Array.from({ length: 20 }, () => failureOf(collect(attacked.feed(null))));
+    const attacked = world.channel(options);
+    const errors: RpcError[] = [];
+    for (let call = 0; call < 20; call++)
+      collect(serviceClient(Target, attacked).feed(null)).catch((error) => errors.push(error));
     const almost = (callId: number): Buffer =>
       frame(FRAME.MESSAGE, 0, callId, message(Buffer.alloc(MiB))).subarray(0, -1);
     let usedBytesMax = 0;
     const answered = new Set<RecordingStream>();
-    await world.until('the client to leave', () => {
+    await world.until('the calls that do not fit to fail', () => {
       usedBytesMax = Math.max(usedBytesMax, budget.usedBytes);
       for (const stream of servers[0]?.streams ?? []) {
         const [opened] = framesOf(stream.data.subarray(2));
@@ -303,15 +313,12 @@ describe('a client with little memory for buffers', () => {
         answered.add(stream);
         write(stream.stream, almost(opened.callId));
       }
-      return (servers[0]?.closes.length ?? 0) > 0;
+      return errors.length >= 20 - budget.bytesMax / MiB;
     });
-    expect(servers[0]?.closes[0]).to.include({ by: 'peer', code: CLOSE_CODES.EXCESSIVE_LOAD });
-    for (const error of await Promise.all(calls)) {
-      expect(error).to.include({ maybeExecuted: true });
-      expect(['CONNECTION_LOST', 'OVERLOADED']).to.include((error as RpcError).reason);
-    }
+    for (const error of errors) expect(error).to.include({ reason: 'OVERLOADED', maybeExecuted: true });
     expect(usedBytesMax).to.be.within(4 * MiB, budget.bytesMax);
-    expect(budget.usedBytes).to.be.below(MiB);
     expect(await other.ask(2)).to.equal(2);
+    await attacked.close();
+    expect(budget.usedBytes).to.be.below(MiB);
   });
 });

@@ -133,7 +133,7 @@ describe('large replies of a server with a bulk port', () => {
     expect(await routes([LARGE, LARGE, 10, LARGE])).to.equal('mmmm');
   });
 
-  it('reach a client that offers the feature `fetch` of version 0.2.0 on a reply stream', async () => {
+  it('reach a client that offers the reserved feature `fetch` on a reply stream', async () => {
     const raw = await RawClient.connect(world);
     raw.send(raw.control, preamble(STREAM_KIND.CONTROL_LANE, 0), hello({ features: ['heartbeat', 'fetch'] }));
     raw.send(raw.lane(), request('files.peek', 1, LARGE));

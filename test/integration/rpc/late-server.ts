@@ -1,4 +1,4 @@
-import { FRAME } from '../../../src/rpc/wire/frame.js';
+import { FLAG, FRAME } from '../../../src/rpc/wire/frame.js';
 import { decodeMessage } from '../../../src/rpc/wire/message.js';
 import { RecordingConnection, write } from '../../../src/testing/index.js';
 import { frame, framesOf, message } from './raw-peer.js';
@@ -11,10 +11,18 @@ export class LateServer extends RecordingConnection {
     world.serverEndpoint.listen(() => this);
   }
 
-  greet(features: readonly string[]): void {
-    const ack = { version: 1, features, id: 'w1', role: 'worker', messageBytesMax: 4_000_000, methods: [] };
+  greet(features: readonly string[], fields: object = {}): void {
+    const ack = {
+      version: 1,
+      features,
+      id: 'w1',
+      role: 'worker',
+      messageBytesMax: 4_000_000,
+      windowBytes: 4_000_000,
+      methods: [],
+    };
     const control = this.streams.find(({ stream }) => stream?.id === 0);
-    write(control?.stream, frame(FRAME.HELLO_ACK, 0, 0, message(ack)));
+    write(control?.stream, frame(FRAME.HELLO_ACK, 0, 0, message({ ...ack, ...fields })));
   }
 
   messages(): unknown[] {
@@ -25,6 +33,10 @@ export class LateServer extends RecordingConnection {
     const frames = this.streams.flatMap(({ data }) => framesOf(data.subarray(2)));
     return frames
       .filter(({ type }) => type === FRAME.REQUEST || type === FRAME.MESSAGE)
-      .map(({ type, body }) => body.subarray(type === FRAME.REQUEST ? 5 + body.readUInt8(4) : 0));
+      .map(({ type, flags, body }) => {
+        if (type === FRAME.MESSAGE) return body;
+        const nameAt = (flags & FLAG.TIMESTAMP) === 0 ? 4 : 12;
+        return body.subarray(nameAt + 1 + body.readUInt8(nameAt));
+      });
   }
 }

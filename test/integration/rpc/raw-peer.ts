@@ -69,6 +69,7 @@ export class RawClient {
 
 export interface RawFrame {
   readonly type: number;
+  readonly flags: number;
   readonly callId: number;
   readonly body: Buffer;
 }
@@ -80,8 +81,8 @@ export const EAGER = { isTurnOver: () => false, putBack: () => {}, keep: () => t
 export function framesOf(data: Buffer): RawFrame[] {
   const frames: RawFrame[] = [];
   const sink = {
-    onFrame(type: number, _flags: number, callId: number, bytes: Buffer, start: number, end: number) {
-      frames.push({ type, callId, body: Buffer.from(bytes.subarray(start, end)) });
+    onFrame(type: number, flags: number, callId: number, bytes: Buffer, start: number, end: number) {
+      frames.push({ type, flags, callId, body: Buffer.from(bytes.subarray(start, end)) });
       return true;
     },
   };

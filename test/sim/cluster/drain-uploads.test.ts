@@ -3,7 +3,6 @@ import { expect } from 'chai';
 import { LIMITS, RpcError } from '../../../src/base/index.js';
 import type { Options } from '../../../src/config/index.js';
 import { bidiStream, clientStream, defineService, implement, type RpcServer } from '../../../src/rpc/index.js';
-import { ACCEPT_FEATURE, FEATURES } from '../../../src/rpc/wire/hello.js';
 import { grantToWorkers } from '../../../src/worker/index.js';
 import { errorOf } from '../../unit/client/fake-cluster.js';
 import { ActorCluster } from '../actors/actor-cluster.js';
@@ -80,104 +79,96 @@ async function twoWorkers(options: Options = {}) {
   return { cluster, workers, first, client, files: service, starts, duringDrain };
 }
 
-for (const release of ['this release', 'a release that does not report acceptance']) {
-  describe(`an upload to workers of ${release}`, () => {
-    const features = FEATURES as string[];
-    if (release !== 'this release') {
-      before(() => features.splice(features.indexOf(ACCEPT_FEATURE), 1));
-      after(() => features.push(ACCEPT_FEATURE));
-    }
+describe('an upload', () => {
+  const inputs: Record<string, [count: number, open: () => Iterable<Uint8Array> | Readable]> = {
+    'an array': [3, () => numbers(3).map((number) => Uint8Array.of(number))],
+    'a Node.js stream': [50, () => Readable.from(numbers(50).map((number) => Uint8Array.of(number)))],
+    'a generator that reuses its buffer': [50, () => reusing(50)],
+    'more bytes than the client keeps': [LARGE_COUNT, () => reusing(LARGE_COUNT, CHUNK_BYTES)],
+  };
+  for (const [name, [count, open]] of Object.entries(inputs)) {
+    it(`moves from a draining worker with ${name}`, async () => {
+      const { files, starts, duringDrain } = await twoWorkers();
+      expect(await duringDrain(() => files.store(open()))).to.deep.equal([numbers(count), numbers(count)]);
+      expect(starts).to.have.length(2);
+    });
+  }
 
-    const inputs: Record<string, [count: number, open: () => Iterable<Uint8Array> | Readable]> = {
-      'an array': [3, () => numbers(3).map((number) => Uint8Array.of(number))],
-      'a Node.js stream': [50, () => Readable.from(numbers(50).map((number) => Uint8Array.of(number)))],
-      'a generator that reuses its buffer': [50, () => reusing(50)],
-      'more bytes than the client keeps': [LARGE_COUNT, () => reusing(LARGE_COUNT, CHUNK_BYTES)],
-    };
-    for (const [name, [count, open]] of Object.entries(inputs)) {
-      it(`moves from a draining worker with ${name}`, async () => {
-        const { files, starts, duringDrain } = await twoWorkers();
-        expect(await duringDrain(() => files.store(open()))).to.deep.equal([numbers(count), numbers(count)]);
-        expect(starts).to.have.length(2);
-      });
-    }
-
-    it('stops reading an input that compression keeps within the flow-control window', async () => {
-      const { cluster, files, duringDrain } = await twoWorkers({ compression: { streams: 0 } });
-      const untilMs = cluster.clock.nowMs() + 5;
-      async function upload(): Promise<number[]> {
-        let earlyBytes = 0;
-        function* counted(): Generator<Uint8Array> {
-          for (const chunk of reusing(LARGE_COUNT, CHUNK_BYTES)) {
-            if (cluster.clock.nowMs() < untilMs) earlyBytes += chunk.length;
-            yield chunk;
-          }
+  it('stops reading an input that compression keeps within the flow-control window', async () => {
+    const { cluster, files, duringDrain } = await twoWorkers({ compression: { streams: 0 } });
+    const untilMs = cluster.clock.nowMs() + 5;
+    async function upload(): Promise<number[]> {
+      let earlyBytes = 0;
+      function* counted(): Generator<Uint8Array> {
+        for (const chunk of reusing(LARGE_COUNT, CHUNK_BYTES)) {
+          if (cluster.clock.nowMs() < untilMs) earlyBytes += chunk.length;
+          yield chunk;
         }
-        const firsts = await files.store(counted());
-        expect(earlyBytes).to.equal(LIMITS.resendBytesMax);
-        return firsts;
       }
-      expect(await duringDrain(upload)).to.deep.equal([numbers(LARGE_COUNT), numbers(LARGE_COUNT)]);
-    });
-
-    it('moves while its producer waits for a reply', async () => {
-      const { files, duringDrain } = await twoWorkers();
-      async function converse(): Promise<number[]> {
-        const questions = new Readable({ objectMode: true, read: () => undefined });
-        const answers: number[] = [];
-        questions.push(0);
-        for await (const answer of files.echo(questions)) questions.push(answers.push(answer) < 5 ? answer + 1 : null);
-        return answers;
-      }
-      expect(await duringDrain(converse)).to.deep.equal([numbers(5), numbers(5)]);
-    });
-
-    it('survives a whole drain, also when it is queued or nested', async () => {
-      const { cluster, first, client, files, starts } = await twoWorkers();
-      const uploads = [files.store, files.storeQueued, client.service(Front).forward];
-      const calls = numbers(150).map(async (index) => {
-        await cluster.sleep(index);
-        return await uploads[index % 3]!(reusing(3));
-      });
-      const drained = cluster.sleep(80).then(() => first.drain());
-      expect(await cluster.run(Promise.all(calls))).to.deep.equal(calls.map(() => numbers(3)));
-      expect(await cluster.run(drained)).to.equal(true);
-      expect(first.stats().server.refusedDraining).to.be.above(0);
-      expect(starts).to.have.length(150);
-    });
-
-    it('takes one round trip if it is small', async () => {
-      const { cluster, files } = await twoWorkers();
-      const startMs = cluster.clock.nowMs();
-      const endMs = await cluster.run(files.store(reusing(3)).then(() => cluster.clock.nowMs()));
-      expect(endMs - startMs).to.be.below(15);
-    });
-
-    it('is not sent again after a handler has read it, whatever the error claims', async () => {
-      const { cluster, files, starts } = await twoWorkers();
-      expect((await cluster.run(errorOf(files.regret(reusing(3))))).message).to.equal('busy');
-      expect(starts).to.have.length(1);
-    });
-
-    it('is not sent again after its connection was lost, even if it is idempotent', async () => {
-      const { cluster, workers, files, starts } = await twoWorkers();
-      cluster.crash(workers[0]!);
-      const outcomes = await cluster.run(Promise.allSettled([0, 1].map(() => files.storeAgain(reusing(3)))));
-      const reasons = outcomes.flatMap((outcome) => (outcome.status === 'rejected' ? outcome.reason.reason : []));
-      expect(reasons).to.deep.equal(['CONNECTION_LOST']);
-      expect(starts).to.have.length(1);
-    });
-
-    it('closes its input when the last attempt is rejected', async () => {
-      const { cluster, workers, files } = await twoWorkers();
-      const input = new Readable({ objectMode: true, read: () => undefined });
-      input.push(Uint8Array.of(1));
-      for (const worker of workers) (worker as unknown as { readonly server: RpcServer }).server.startDraining();
-      expect((await cluster.run(errorOf(files.store(input)))).maybeExecuted).to.equal(false);
-      expect(input.destroyed).to.equal(true);
-    });
+      const firsts = await files.store(counted());
+      expect(earlyBytes).to.equal(LIMITS.resendBytesMax);
+      return firsts;
+    }
+    expect(await duringDrain(upload)).to.deep.equal([numbers(LARGE_COUNT), numbers(LARGE_COUNT)]);
   });
-}
+
+  it('moves while its producer waits for a reply', async () => {
+    const { files, duringDrain } = await twoWorkers();
+    async function converse(): Promise<number[]> {
+      const questions = new Readable({ objectMode: true, read: () => undefined });
+      const answers: number[] = [];
+      questions.push(0);
+      for await (const answer of files.echo(questions)) questions.push(answers.push(answer) < 5 ? answer + 1 : null);
+      return answers;
+    }
+    expect(await duringDrain(converse)).to.deep.equal([numbers(5), numbers(5)]);
+  });
+
+  it('survives a whole drain, also when it is queued or nested', async () => {
+    const { cluster, first, client, files, starts } = await twoWorkers();
+    const uploads = [files.store, files.storeQueued, client.service(Front).forward];
+    const calls = numbers(150).map(async (index) => {
+      await cluster.sleep(index);
+      return await uploads[index % 3]!(reusing(3));
+    });
+    const drained = cluster.sleep(80).then(() => first.drain());
+    expect(await cluster.run(Promise.all(calls))).to.deep.equal(calls.map(() => numbers(3)));
+    expect(await cluster.run(drained)).to.equal(true);
+    expect(first.stats().server.refusedDraining).to.be.above(0);
+    expect(starts).to.have.length(150);
+  });
+
+  it('takes one round trip if it is small', async () => {
+    const { cluster, files } = await twoWorkers();
+    const startMs = cluster.clock.nowMs();
+    const endMs = await cluster.run(files.store(reusing(3)).then(() => cluster.clock.nowMs()));
+    expect(endMs - startMs).to.be.below(15);
+  });
+
+  it('is not sent again after a handler has read it, whatever the error claims', async () => {
+    const { cluster, files, starts } = await twoWorkers();
+    expect((await cluster.run(errorOf(files.regret(reusing(3))))).message).to.equal('busy');
+    expect(starts).to.have.length(1);
+  });
+
+  it('is not sent again after its connection was lost, even if it is idempotent', async () => {
+    const { cluster, workers, files, starts } = await twoWorkers();
+    cluster.crash(workers[0]!);
+    const outcomes = await cluster.run(Promise.allSettled([0, 1].map(() => files.storeAgain(reusing(3)))));
+    const reasons = outcomes.flatMap((outcome) => (outcome.status === 'rejected' ? outcome.reason.reason : []));
+    expect(reasons).to.deep.equal(['CONNECTION_LOST']);
+    expect(starts).to.have.length(1);
+  });
+
+  it('closes its input when the last attempt is rejected', async () => {
+    const { cluster, workers, files } = await twoWorkers();
+    const input = new Readable({ objectMode: true, read: () => undefined });
+    input.push(Uint8Array.of(1));
+    for (const worker of workers) (worker as unknown as { readonly server: RpcServer }).server.startDraining();
+    expect((await cluster.run(errorOf(files.store(input)))).maybeExecuted).to.equal(false);
+    expect(input.destroyed).to.equal(true);
+  });
+});
 
 describe('an upload that a handler rejects before reading it', () => {
   it('is sent to another worker', async () => {

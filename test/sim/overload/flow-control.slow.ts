@@ -1,7 +1,6 @@
 import { expect } from 'chai';
 import { deferred, LIMITS, pause, type RpcError } from '../../../src/base/index.js';
 import { serviceClient } from '../../../src/rpc/index.js';
-import { withoutCredit } from '../../integration/rpc/earlier-peers.js';
 import { failureOf, MemoryWorld } from '../../integration/rpc/world.js';
 import {
   chunks,
@@ -320,19 +319,4 @@ describe('flow control', () => {
       expect(ofFiveSeconds.filter((each) => each === 'ok').length / 5).to.be.above(6);
     });
   }
-
-  describe('with a peer that has PAUSE instead of credit', () => {
-    withoutCredit(['pause']);
-
-    it('stops and continues the producers of both directions', async () => {
-      const { media, state } = await start();
-      const shape = { ...ENDLESS, count: 400 };
-      const rest = await world.run(pauseAfterFirst(media.download(shape)));
-      const upload = media.upload(chunks(shape, state), { headers: { waits: '0' } });
-      await world.pass(1_000);
-      expect(state.produced).to.be.below(17 * MiB);
-      state.proceed();
-      expect(await world.run(Promise.all([rest(), upload]))).to.deep.equal([400, 400]);
-    });
-  });
 });

@@ -7,8 +7,8 @@ import type { BufferAccount, Connection } from '../../../transport/index.js';
  */
 export class ConnectionMemory {
   /**
-   * Set for a peer before 0.7.0. It leaves the bytes of paused streams with their sender, so a wait for room might never end.
-   * Only the transport's limits apply to it.
+   * Set for a client that uses no credit, as the wire protocol allows. It leaves the bytes of paused streams with their sender, so
+   * a wait for room might never end. Only the transport's limits apply to it.
    */
   isPeerUncontrolled = false;
   /** The memory of the messages that were produced without credit. */

@@ -1,7 +1,7 @@
 import { type Clock, LIMITS, type LimitLog, type NodeRole, type SendBuffer } from '../../../base/index.js';
 import type { Connection, TrafficClass } from '../../../transport/index.js';
 import { beginFrame, endFrame, FRAME } from '../../wire/frame.js';
-import { type Hello, PAUSE_FEATURE } from '../../wire/hello.js';
+import type { Hello } from '../../wire/hello.js';
 import { ConnectionMemory } from './connection-memory.js';
 import { LeadLimit } from './lead-limit.js';
 import { ReceiveWindows } from './receive-windows.js';
@@ -24,18 +24,16 @@ export class FlowControl {
   readonly memory: ConnectionMemory;
   readonly windows: ReceiveWindows;
   readonly lead: LeadLimit;
-  /** How far each stream may send ahead of its credit. `Infinity` for a peer before 0.7.0, which grants none. */
+  /** How far each stream may send ahead of its credit. `Infinity` for a client that uses no credit. */
   sendWindowBytes: number = LIMITS.streamWindowBytesMin;
   /** The writers of the open calls, by call id. */
   readonly writers = new Map<number, ControlledWriter>();
   private readonly queues = new Map<TrafficClass, SendQueue>();
-  private readonly connection: Connection;
   private readonly lane: ControlLane;
   private waking: Promise<void> | undefined;
 
   constructor(node: FlowNode, connection: Connection, lane: ControlLane) {
     this.clock = node.clock;
-    this.connection = connection;
     this.lane = lane;
     this.memory = new ConnectionMemory(connection, node.identity.role, node.limitLog);
     this.windows = new ReceiveWindows(node.clock, connection, this.memory, this.sendFrame);
@@ -65,11 +63,11 @@ export class FlowControl {
     return queue;
   }
 
-  onHello({ windowBytes, features }: Pick<Hello, 'windowBytes' | 'features'>): void {
+  onHello({ windowBytes }: Pick<Hello, 'windowBytes'>): void {
     if (windowBytes !== undefined) this.windows.start('credit');
     else {
       this.memory.isPeerUncontrolled = true;
-      this.windows.start(this.connection.initiator && features.includes(PAUSE_FEATURE) ? 'pause' : 'transport');
+      this.windows.start('transport');
       for (const queue of this.queues.values()) queue.schedule();
     }
     this.lead.wideBytes = windowBytes ?? Number.POSITIVE_INFINITY;

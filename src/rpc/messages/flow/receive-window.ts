@@ -18,7 +18,6 @@ export class ReceiveWindow {
   /** What was read before the last grant, decaying exponentially with its age. */
   private recentBytes = 0;
   private grantedMs = Number.NEGATIVE_INFINITY;
-  private isSenderPaused = false;
   private isStreamPaused = false;
   private hasEnded = false;
   /** The window that the reader needs, whatever that of the connection is. */
@@ -86,7 +85,6 @@ export class ReceiveWindow {
   update(): void {
     if (this.hasEnded) return;
     const { throttle, windowBytes } = this.windows;
-    if (throttle === 'pause') this.pauseSenderAbove(Math.max(windowBytes, BACKLOG_BYTES));
     if (throttle !== 'credit') return;
     const ownBytes = windowBytes + this.advanceBytes;
     if (GRANTS_PER_WINDOW * this.readBytes > ownBytes || ownBytes < this.neededBytes) this.grant();
@@ -133,12 +131,6 @@ export class ReceiveWindow {
     if (creditBytes > 0) windows.sendFrame(FRAME.CREDIT, this.callId, creditBytes);
   }
 
-  private pauseSenderAbove(bytes: number): void {
-    const isPaused = this.unreadBytes > (this.isSenderPaused ? bytes / 2 : bytes);
-    if (isPaused !== this.isSenderPaused) this.windows.sendFrame(isPaused ? FRAME.PAUSE : FRAME.CONTINUE, this.callId);
-    this.isSenderPaused = isPaused;
-  }
-
   private count(sign: 1 | -1, sizeBytes: number): void {
     const bytes = sign * creditFor(sizeBytes);
     this.unreadMessages += sign;
@@ -155,5 +147,5 @@ export class ReceiveWindow {
 let progress = 0;
 /** Each grant costs both sides a system call. The transports extend their own windows twice per window. */
 const GRANTS_PER_WINDOW = 4;
-/** What may still arrive after a PAUSE frame. */
+/** What a sender that obeys its credit may still have on its way. */
 const IN_FLIGHT_BYTES = 8 * 2 ** 20;

@@ -125,8 +125,8 @@ export class ReceiveWindows {
   }
 }
 
-/** What slows the peer's producers: credit or, before 0.7.0, PAUSE frames or else the transport's flow control. */
-type Throttle = 'credit' | 'pause' | 'transport';
+/** What slows the peer's producers: credit or, if a client uses none, the transport's flow control. */
+type Throttle = 'credit' | 'transport';
 
 export interface ReceivingStream {
   readonly unreadBytes: number;

@@ -62,7 +62,7 @@ export function nativeEndReason(native: NativeConnection, wasOpen: boolean, idle
 const TLS_ALERTS: Partial<Record<number, readonly [Reason, string]>> = {
   40: [
     'CONNECT_FAILED',
-    'no common TLS parameters; a certificate with an Ed25519 or P-521 key needs Flotilla 0.3.0 on both sides (handshake_failure)',
+    'no common TLS parameters; the peer may not accept the key type of the certificate (handshake_failure)',
   ],
   42: ['UNAUTHENTICATED', 'the certificate is not acceptable; it may be for another role (bad_certificate)'],
   43: ['UNAUTHENTICATED', 'the certificate type is not supported (unsupported_certificate)'],

@@ -62,7 +62,7 @@ export const NOTICE = {
 
 type NoticeType = (typeof NOTICE)[keyof typeof NOTICE];
 
-/** Whether the peer's transport parameters allow DATAGRAM frames. Those of releases before 0.3.0 do not. */
+/** Whether the peer's transport parameters allow DATAGRAM frames. Those of a client in another language need not. */
 export function supportsNotices(native: NativeConnection): boolean {
   return native.isEstablished() && native.dgramMaxWritableLen() >= DATAGRAM.length;
 }

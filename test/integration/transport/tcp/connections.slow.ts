@@ -297,7 +297,7 @@ describe('a connection over TCP', () => {
     expect(dialled.closed).to.include({ by: 'timeout', message: 'nothing received from the peer for 200000 ms' });
   });
 
-  it('sends keep-alives on a link on which it only receives, as a server of release 0.3.0 needs', async () => {
+  it('sends keep-alives on a link on which it only receives', async () => {
     // Time passes only for the client, so the server never pings.
     const clock = skippingClock();
     const transport = { idleTimeoutMs: 3_600_000, keepAliveMs: 600_000 };

@@ -149,7 +149,7 @@ describe('a TCP endpoint', () => {
     await until('a seventh to be closed', () => sockets.filter(({ closed }) => closed).length === 7);
   });
 
-  it('pings the quiet link of a busy client that sends no keep-alives, as in release 0.3.0', async () => {
+  it('pings the quiet link of a busy client that sends no keep-alives', async () => {
     const clock = skippingClock();
     const server = await tcpEndpoint('worker', 'w1', { clock, transport: { idleTimeoutMs: 400_000, keepAliveMs: 40 } });
     const accepted = listen(server);

@@ -58,15 +58,18 @@ describe('a Set or Map with many numeric keys', () => {
     }
   });
 
-  it('may have colliding keys within the limits of earlier releases only', () => {
+  it('may have colliding keys within the limits without number-keys only', () => {
     const set = new Set(colliding(Number, 2_000));
     expect(received(marked(0x73, [...set]))).to.have.property('size', 2_000);
     expect(() => sent(Array(4).fill(set), CURRENT)).to.throw('colliding hashes');
   });
 
-  it('is not sent to an earlier release, and the error names the count and the limit, also at the gateway', () => {
+  it('is not sent to a peer without number-keys, and the error names the count and the limit, also at the gateway', () => {
     const cases = [
-      [new Set(numbers(3_000)), 'a Set or Map of 3,000 entries with numeric keys, but the limit before 0.7.0 is 2,048'],
+      [
+        new Set(numbers(3_000)),
+        'a Set or Map of 3,000 entries with numeric keys, but the limit of this receiver is 2,048',
+      ],
       [Array(4).fill(new Set(numbers(2_000))), 'values that count as 512,021, but the limit is 500,000'],
     ] as const;
     for (const [ids, excess] of cases) {

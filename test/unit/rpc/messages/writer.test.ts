@@ -35,7 +35,7 @@ function writerOn(stream: Stream, clock: Clock): MessageWriter {
     out: new SendBuffer(),
     written: () => undefined,
   });
-  flow.onHello({ windowBytes: 4_000_000, features: [] });
+  flow.onHello({ windowBytes: 4_000_000 });
   const method = { name: 'shop.order' };
   return new MessageWriter(flow, stream, {
     id: 1,

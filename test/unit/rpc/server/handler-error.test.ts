@@ -70,7 +70,7 @@ describe('the error of a handler', () => {
     }
   });
 
-  it('of a worker before 0.6.0 is internal if its schema has rejected the input, and not if its handler has', () => {
+  it('without an origin is internal if its schema has rejected the input, and not if its handler has', () => {
     const isHidden = (message: string): boolean => {
       const { bytes, start, end } = encodeMessage({ reason: 'INPUT_INVALID', message }, 'error');
       const body = Buffer.concat([Buffer.of(0, 0, 3), bytes.subarray(start, end)]);

@@ -49,7 +49,7 @@ describe('typed arrays in messages', () => {
     const dialect = dialectOf({ features: FEATURES.filter((name) => name !== 'typed-arrays') });
     expect(() =>
       encodeMessage(captureMessage({ vector: new Float32Array(1) }, { name: 'shop.order' }), 'input', dialect),
-    ).to.throw('input.vector is a Float32Array, which a node before 0.4.0 cannot decode');
+    ).to.throw('input.vector is a Float32Array, which a peer without the feature typed-arrays cannot decode');
   });
 
   it('are rejected with a partial element, without a bin, with an unknown type, or as a key', () => {
