@@ -11,6 +11,7 @@ import { bundle } from './bundle.mjs';
 import { addCommonJs } from './common-js.mjs';
 import { fingerprint } from './fingerprint.mjs';
 import { noticesOf } from './notices.mjs';
+import { PROTOBUFJS_FILES } from './protobufjs.mjs';
 
 const root = join(fileURLToPath(import.meta.url), '../../..');
 const lib = join(root, 'lib');
@@ -21,7 +22,9 @@ const { bin, dependencies } = JSON.parse(readFileSync(join(root, 'package.json')
 const stamp = join(root, 'dist/lib.sha256');
 const stamped = ['dist/src', 'scripts/package', 'package.json', 'package-lock.json', 'src/index.ts', 'lib'];
 // The installed versions of the bundled packages may lag behind the lockfile.
-stamped.push(...['koffi', '@matrixai/quic', 'valibot'].map((name) => `node_modules/${name}/package.json`));
+stamped.push(
+  ...['koffi', 'protobufjs', '@matrixai/quic', 'valibot'].map((name) => `node_modules/${name}/package.json`),
+);
 // The commit is read at run time, so a new one needs no new bundles.
 const state = () => `${process.version} ${fingerprint(root, stamped, 'commit.txt')}`;
 if (existsSync(stamp) && readFileSync(stamp, 'utf8') === state()) {
@@ -40,6 +43,7 @@ const commonJs = await addCommonJs(root);
 await typesWritten;
 
 const inputs = [...modules, ...commonJs].flatMap(({ moduleIds }) => moduleIds);
+inputs.push(...PROTOBUFJS_FILES);
 // The declarations include this package's types.
 inputs.push(fileURLToPath(import.meta.resolve('@standard-schema/spec')));
 writeFileSync(join(lib, 'LICENSES.txt'), `${noticesOf(inputs)}\n`);

@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { transform } from 'esbuild';
 import { rollup } from 'rollup';
 import { ENTRIES } from './entries.mjs';
+import { protobufjs } from './protobufjs.mjs';
 
 /**
  * Writes the modules of the npm package to `lib`: the entry points, the command and the handler runner, with their common parts in
@@ -25,7 +26,7 @@ export async function bundle(root, dependencies) {
   const external = dependencies.filter((name) => name !== 'valibot');
   const options = {
     external: (id) => id.startsWith('node:') || external.some((name) => id === name || id.startsWith(`${name}/`)),
-    plugins: [koffiLoader(root), valibot, readSourceMaps, compact],
+    plugins: [koffiLoader(root), protobufjs, valibot, readSourceMaps, compact],
     // Importing a folder's index must not load the modules whose exports are unused.
     treeshake: { moduleSideEffects: (id) => !id.startsWith(join(root, 'dist')) },
     onwarn: (warning) => {
