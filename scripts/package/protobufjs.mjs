@@ -17,8 +17,8 @@ const { outputFiles, metafile } = await build({
 });
 
 /**
- * The Rollup plugin that makes the reader and writer of protobufjs a part of the package, because its install script makes `pnpm add`
- * fail. The copy is also private: an application can configure its own to round 64-bit integers.
+ * The Rollup plugin that makes the reader and writer of protobufjs a part of the package. The copy must be private, because an
+ * application can configure its own to round 64-bit integers. The rest of protobufjs has 4 MB, and is not needed.
  */
 export const protobufjs = {
   name: 'protobufjs',
