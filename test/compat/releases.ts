@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type * as flotilla from '../../src/index.js';
 import { sample } from '../support/sample.js';
+import { skip } from '../support/skip.js';
 
 /** The commit of each earlier release, oldest first. */
 export const RELEASES: Readonly<Record<string, string>> = {
@@ -17,6 +18,9 @@ export const RELEASES: Readonly<Record<string, string>> = {
   '0.6.0': '613d12f6',
   '0.7.0': 'a4b08e81',
 };
+
+/** The release whose nodes work together with those of this version. */
+export const LATEST_RELEASE = Object.keys(RELEASES).at(-1)!;
 
 /**
  * The releases whose builds a test runs, oldest first. In the gate, these are the latest and one older release that the seed picks,
@@ -46,6 +50,13 @@ export const CURRENT = buildIn(ROOT);
 /** Whether the history has the commit. A shallow clone or an unpacked archive does not. */
 export function hasCommit(commit: string): boolean {
   return spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT }).status === 0;
+}
+
+/** The build of a release. Skips the test if the history lacks its commit. */
+export function releaseBuild(test: Mocha.Context, release: string): Build {
+  const commit = RELEASES[release]!;
+  if (!hasCommit(commit)) skip(test, `the git history lacks commit ${commit}`);
+  return buildOf(commit);
 }
 
 /**

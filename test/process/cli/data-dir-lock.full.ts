@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { expect } from 'chai';
 import { initCertificates } from '../../../src/certs/index.js';
-import { type Build, buildOf, hasCommit, releasesUnderTest } from '../../compat/releases.js';
+import { type Build, RELEASES, releaseBuild } from '../../compat/releases.js';
 import { temporaryDirectory } from '../../support/certs.js';
 import { OPTIONAL_ADDON } from '../../support/optional-addon.js';
 import { skip } from '../../support/skip.js';
@@ -73,10 +73,9 @@ describe('containers that share a data directory', function () {
     await start(UNDER_TEST, 'new');
   });
 
-  for (const [release, commit] of releasesUnderTest()) {
+  for (const release of Object.keys(RELEASES)) {
     it(`exclude release ${release} in both directions, and take over after its crash`, async function () {
-      if (!hasCommit(commit)) skip(this, `the git history lacks commit ${commit}`);
-      const old = buildOf(commit);
+      const old = releaseBuild(this, release);
       const first = await start(old, 'same');
       // A lock from the last few seconds would be attributed to a director that is starting.
       utimesSync(join(dir, 'data', 'LOCK'), 0, 0);
