@@ -6,8 +6,7 @@ import type { QuicEndpointOptions } from '../../../../src/node/standalone.js';
 import { systemClock, systemRandom } from '../../../../src/system/index.js';
 import { createMemorySessionStore, type SessionStore } from '../../../../src/transport/index.js';
 import type { QuicEndpoint } from '../../../../src/transport/quic/index.js';
-import { buildOf, hasCommit, RELEASES } from '../../../compat/releases.js';
-import { skip } from '../../../support/skip.js';
+import { buildOf, importFrom, LATEST_RELEASE, RELEASES, releaseBuild } from '../../../compat/releases.js';
 import { contractWith } from './contract.js';
 import {
   closeEndpoints,
@@ -35,7 +34,7 @@ async function open(kind: string, role: 'worker' | 'client', options: Partial<Qu
   if (kind === 'addon' || kind === 'matrixai') {
     return await endpoint(role, role, { ...options, transport: { ...transport, engine: kind } });
   }
-  const api: typeof transportApi = await import(buildOf(RELEASES[kind] as string).api);
+  const api: typeof transportApi = await importFrom(buildOf(RELEASES[kind] as string).dir, 'entries/transport.js');
   const made = await api.createQuicEndpoint({
     listen: { host: '127.0.0.1', port: 0 },
     tls: await pemFor(role, role),
@@ -72,16 +71,13 @@ async function expectEarlyData(client: QuicEndpoint, server: QuicEndpoint): Prom
 for (const [first, second] of [
   ['addon', 'matrixai'],
   ['matrixai', 'addon'],
-  ['addon', '0.2.0'],
-  ['0.2.0', 'addon'],
+  ['addon', LATEST_RELEASE],
+  [LATEST_RELEASE, 'addon'],
 ] as const) {
   describe(`QUIC between ${first} and ${second}`, () => {
     before(function () {
-      const commit = RELEASES[first] ?? RELEASES[second];
-      if (commit === undefined) return;
-      if (!hasCommit(commit)) skip(this, `the git history lacks commit ${commit}`);
       // With a cold cache this installs and compiles the release, which blocks the event loop for up to a minute.
-      buildOf(commit);
+      if (first === LATEST_RELEASE || second === LATEST_RELEASE) releaseBuild(this, LATEST_RELEASE);
     });
 
     afterEach(async () => {
