@@ -1,7 +1,5 @@
-/** The cluster whose data is captured: one director with small files. It runs with the API of any release. */
-
-import type { ClusterAdmin } from '../../src/entries/admin.js';
-import { connectDirectors } from '../../src/entries/admin.js';
+/** The cluster whose data is captured: one director with small files. It runs with the API of this version or the latest release. */
+import { type ClusterAdmin, connectDirectors } from '../../src/entries/admin.js';
 import type { Director, DirectorOptions, StateMachine } from '../../src/index.js';
 import { testTls } from '../support/certs.js';
 import type { Api } from './releases.js';
@@ -19,7 +17,6 @@ type Settings = Readonly<Record<'rule' | 'denied' | 'limits', unknown>>;
 
 export interface CapturedClusterOptions extends Pick<DirectorOptions, 'logger' | 'operators'> {
   readonly groups?: readonly number[];
-  readonly journal?: boolean;
 }
 
 export class CapturedCluster {
@@ -35,7 +32,7 @@ export class CapturedCluster {
   }
 
   static async start(api: Api, dataDir: string, options: CapturedClusterOptions = {}): Promise<CapturedCluster> {
-    const { groups = [], journal = false, ...others } = options;
+    const { groups = [], ...others } = options;
     const machines = new Map(groups.map((id) => [id, new CommandList()]));
     const director = await api.Director.start({
       id: 'd1',
@@ -44,7 +41,7 @@ export class CapturedCluster {
       tls: (await testTls({ role: 'director', id: 'd1' })).files,
       groups: [...machines].map(([id, machine]) => ({ id, machine })),
       raft: {
-        persistence: { segmentBytes: '64KiB', ...(journal && { journal }) },
+        persistence: { segmentBytes: '64KiB' },
         snapshot: { logEntries: 100, keepEntries: 10 },
       },
       ...others,
