@@ -23,7 +23,9 @@ const stamp = join(root, 'dist/lib.sha256');
 const stamped = ['dist/src', 'scripts/package', 'package.json', 'package-lock.json', 'src/index.ts', 'lib'];
 // The installed versions of the bundled packages may lag behind the lockfile.
 stamped.push(
-  ...['koffi', 'protobufjs', '@matrixai/quic', 'valibot'].map((name) => `node_modules/${name}/package.json`),
+  ...['koffi', 'protobufjs', '@matrixai/quic', 'valibot', 'fastest-levenshtein'].map(
+    (name) => `node_modules/${name}/package.json`,
+  ),
 );
 // The commit is read at run time, so a new one needs no new bundles.
 const state = () => `${process.version} ${fingerprint(root, stamped, 'commit.txt')}`;

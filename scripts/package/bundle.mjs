@@ -11,7 +11,7 @@ import { protobufjs } from './protobufjs.mjs';
  * files that they share. A package of single modules would have more files than most whole applications, and the command
  * would start in twice the time.
  *
- * @param dependencies the packages that stay external, except for Valibot
+ * @param dependencies the packages that stay external, except for those that are bundled
  * @returns Rollup's descriptions of the files
  */
 export async function bundle(root, dependencies) {
@@ -23,10 +23,10 @@ export async function bundle(root, dependencies) {
     'handler-main': 'src/worker/threads/handler-main',
   };
   const input = Object.fromEntries(Object.entries(entries).map(([name, path]) => [name, compiled(path)]));
-  const external = dependencies.filter((name) => name !== 'valibot');
+  const external = dependencies.filter((name) => !BUNDLED.has(name));
   const options = {
     external: (id) => id.startsWith('node:') || external.some((name) => id === name || id.startsWith(`${name}/`)),
-    plugins: [koffiLoader(root), protobufjs, valibot, readSourceMaps, compact],
+    plugins: [koffiLoader(root), protobufjs, bundledPackages, readSourceMaps, compact],
     // Importing a folder's index must not load the modules whose exports are unused.
     treeshake: { moduleSideEffects: (id) => !id.startsWith(join(root, 'dist')) },
     onwarn: (warning) => {
@@ -120,13 +120,17 @@ function koffiLoader(root) {
   return { name: 'koffi-loader', resolveId: (id) => (id === 'koffi' ? file : null) };
 }
 
-/**
- * Valibot is one large file that is made for tree shaking, so the package includes the few functions that it uses. It remains a
- * dependency, because the type declarations import it.
- */
-const valibot = {
-  name: 'valibot',
-  resolveId: (id) => (id === 'valibot' ? fileURLToPath(import.meta.resolve(id)) : null),
+/** The dependencies that become a part of the package, with their ES modules. */
+const BUNDLED = new Map([
+  // One large file that is made for tree shaking. It remains a dependency, because the type declarations import it.
+  ['valibot', 'valibot'],
+  // Its main file is CommonJS, which the module for browsers cannot include.
+  ['fastest-levenshtein', 'fastest-levenshtein/esm/mod.js'],
+]);
+
+const bundledPackages = {
+  name: 'bundled-packages',
+  resolveId: (id) => (BUNDLED.has(id) ? fileURLToPath(import.meta.resolve(BUNDLED.get(id))) : null),
 };
 
 const readSourceMaps = {
