@@ -1,3 +1,4 @@
+import * as v from 'valibot';
 import { deferred, FlotillaError, formatAddress, type Logger, type NodeRole } from './base/index.js';
 import { DevelopmentCa } from './certs/index.js';
 import { ClusterClient, type ClusterClientOptions } from './client/index.js';
@@ -61,10 +62,10 @@ export class Cluster implements AsyncDisposable {
 
   /** Starts directors `d1`, `d2`, ... and workers `w1`, `w2`, ... Resolves when all workers are registered. */
   static async local(options: LocalClusterOptions): Promise<Cluster> {
-    const byIndex = ['a function of the index of a node', (value: unknown) => typeof value === 'function'] as const;
+    const byIndex = ['a function of the index of a node', v.function()] as const;
     checkOptionTypes(options, ['services'], {
-      directors: ['a number', (value) => typeof value === 'number'],
-      workers: ['a number from 0', (value) => Number(value) >= 0],
+      directors: ['a number', v.number()],
+      workers: ['a number from 0', v.custom((value) => Number(value) >= 0)],
       tags: byIndex,
       groups: byIndex,
     });

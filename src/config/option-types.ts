@@ -1,7 +1,8 @@
 /** Catches the mistakes of JavaScript callers that the compiler reports to others. */
+import * as v from 'valibot';
 import { FlotillaError, isPromise, isRecord, typeOf } from '../base/index.js';
 
-type OptionType = readonly [expected: string, accepts: (value: unknown) => boolean];
+type OptionType = readonly [expected: string, schema: v.GenericSchema];
 
 /**
  * Checks the types of the options of a node that are not in a group.
@@ -17,11 +18,11 @@ export function checkOptionTypes(
   const invalid = (message: string) => new FlotillaError('OPTION_INVALID', message);
   if (!isRecord(options))
     throw invalid(`the options must be an object, { ${required.join(', ')} }, not ${described(options)}`);
-  for (const [name, [expected, accepts]] of Object.entries({ ...TYPES, ...own })) {
+  for (const [name, [expected, schema]] of Object.entries({ ...TYPES, ...own })) {
     const value = options[name];
     if (value === undefined || value === null) {
       if (required.includes(name)) throw invalid(`option ${name} is missing; give ${expected}`);
-    } else if (!accepts(value)) throw invalid(`option ${name} must be ${expected}, not ${described(value)}`);
+    } else if (!v.is(schema, value)) throw invalid(`option ${name} must be ${expected}, not ${described(value)}`);
   }
 }
 
@@ -32,7 +33,7 @@ export function requireFactory(part: unknown, factory: string): void {
 
 /** @throws FlotillaError `SERVICE_INVALID`, for example for a service definition in place of its implementation */
 export function checkServices(services: unknown): void {
-  if (listOf((item) => isRecord(item) && 'service' in item && 'handlers' in item)(services)) return;
+  if (v.is(v.array(v.object({ service: v.unknown(), handlers: v.unknown() })), services)) return;
   throw new FlotillaError('SERVICE_INVALID', 'services must be a list of results of implement(Service, handlers)');
 }
 
@@ -43,32 +44,30 @@ function described(value: unknown): string {
   return isRecord(value) ? `{ ${Object.keys(value).slice(0, 5).join(', ')} }` : typeOf(value);
 }
 
-const isText = (value: unknown): boolean => typeof value === 'string';
-const isFunction = (value: unknown): boolean => typeof value === 'function';
-const listOf = (accepts: OptionType[1]) => (value: unknown) => Array.isArray(value) && value.every(accepts);
+/** Unlike `v.object`, it accepts a function that has the method, as some loggers are. */
+function withMethod(name: string): v.GenericSchema {
+  return v.custom((value) => typeof Object(value)[name] === 'function');
+}
 
-const ADDRESS: OptionType = ["a string 'HOST:PORT'", isText];
-const ADDRESSES: OptionType = [
-  "a string 'HOST:PORT' or a list of them",
-  (value) => isText(value) || listOf(isText)(value),
-];
+const ADDRESS: OptionType = ["a string 'HOST:PORT'", v.string()];
+const ADDRESSES: OptionType = ["a string 'HOST:PORT' or a list of them", v.union([v.string(), v.array(v.string())])];
 const TYPES: Readonly<Record<string, OptionType>> = {
   directors: ADDRESSES,
   join: ADDRESSES,
   listen: ADDRESS,
   advertise: ADDRESS,
   etcd: ADDRESS,
-  http: ["a string 'HOST:PORT' or { listen }", (value) => isText(isRecord(value) ? value.listen : value)],
+  http: ["a string 'HOST:PORT' or { listen }", v.union([v.string(), v.object({ listen: v.string() })])],
   tls: [
     '{ caFile, certFile, keyFile } or { ca, cert, key }, such as the result of ensureNodeCertificate',
-    (value) => isRecord(value) && ('ca' in value || 'caFile' in value),
+    v.union([v.object({ ca: v.unknown() }), v.object({ caFile: v.unknown() })]),
   ],
-  id: ['a string', isText],
-  dataDir: ['a path', isText],
-  operators: ['a list of client ids', listOf(isText)],
-  groups: ['a list', Array.isArray],
-  interceptors: ['a list of functions', listOf(isFunction)],
-  audit: ['a function', isFunction],
-  logger: ['an object with the methods debug, info, warn and error', (value) => isFunction(Object(value).warn)],
-  strategy: ['a name, or an object with the method pick', (value) => isText(value) || isFunction(Object(value).pick)],
+  id: ['a string', v.string()],
+  dataDir: ['a path', v.string()],
+  operators: ['a list of client ids', v.array(v.string())],
+  groups: ['a list', v.array(v.unknown())],
+  interceptors: ['a list of functions', v.array(v.function())],
+  audit: ['a function', v.function()],
+  logger: ['an object with the methods debug, info, warn and error', withMethod('warn')],
+  strategy: ['a name, or an object with the method pick', v.union([v.string(), withMethod('pick')])],
 };
