@@ -119,10 +119,10 @@ interface Prepared {
 }
 
 async function runCluster(flags: UpFlags, { data, permissions, watcher, debugPorts }: Prepared): Promise<number> {
+  const reloadModules = () => currentPermissions(flags, watcher).finally(() => watcher?.extend());
   const cluster = new LocalCluster({
     directors: [...data.addresses.keys()].map((id, index) => directorSpec(flags, data, id, index)),
-    prepare: async (ready, isReload) =>
-      grant(flags, ready, isReload ? await currentPermissions(flags, watcher) : permissions),
+    prepare: async (ready, isReload) => grant(flags, ready, isReload ? await reloadModules() : permissions),
     workers: (ready, isReload) =>
       // Old and new workers overlap, so the new ones get a random suffix.
       workerIds(flags).map((id) => ({
@@ -136,8 +136,8 @@ async function runCluster(flags: UpFlags, { data, permissions, watcher, debugPor
     data.remove();
   };
   const stop = new StopRequest({ parent: parentRequest(flags), onForce });
-  watcher?.start(cluster);
   try {
+    await watcher?.start(cluster);
     const starting = cluster.start();
     const first = await Promise.race([starting, stop.requested]);
     if (typeof first === 'string') starting.catch(() => undefined);

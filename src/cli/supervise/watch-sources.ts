@@ -1,7 +1,7 @@
-import { existsSync, type FSWatcher, readdirSync, statSync, watch } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import type { Stats } from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
+import type { FSWatcher } from 'chokidar';
 import { messageOf } from '../../base/index.js';
-import { systemCode } from '../failure.js';
 import { printError } from '../output/print.js';
 import { SourceChanges } from './source-changes.js';
 import { isPackage, nearestPackage, workspacePackages } from './workspace-packages.js';
@@ -12,10 +12,7 @@ export interface Reloadable {
   reload(): unknown;
 }
 
-/**
- * Reloads after JavaScript or TypeScript files have changed in the application's packages. It watches folders, because editors
- * save by replacing a file, and one by one, to leave out `node_modules`.
- */
+/** Reloads after JavaScript or TypeScript files have changed in the application's packages. */
 export class SourceWatcher {
   /** The folders and packages of the modules on the command line. */
   private readonly ownRoots = new Set<string>();
@@ -23,9 +20,7 @@ export class SourceWatcher {
   private readonly roots: Set<string>;
   private readonly createdMs = Date.now();
   private target: Reloadable | undefined;
-  private watchers: FSWatcher[] = [];
-  private folders = new Set<string>();
-  private sources: string[] = [];
+  private readonly watchers = new Map<string, FSWatcher>();
   private readonly changes = new SourceChanges();
   private timer: NodeJS.Timeout | undefined;
 
@@ -40,44 +35,67 @@ export class SourceWatcher {
 
   /** Adds the workspace packages of these imported files. None is removed, because a failed load imports only some. */
   follow(files: readonly string[]): void {
-    const added = workspacePackages(files).filter((folder) => !this.roots.has(folder));
-    for (const folder of added) this.roots.add(folder);
-    if (added.length === 0 || this.target === undefined) return;
-    const before = new Set(this.sources);
-    this.scan();
-    for (const file of this.sources) if (!before.has(file)) this.changes.addExisting(file, false);
+    for (const folder of workspacePackages(files)) this.roots.add(folder);
   }
 
   /** Call it after the modules have been loaded once. */
-  start(target: Reloadable): void {
+  async start(target: Reloadable): Promise<void> {
     this.target = target;
-    this.scan();
     const ownPrefixes = [...this.ownRoots].map((root) => join(root, '/'));
-    for (const file of this.sources) {
+    for (const [file, modifiedMs] of await this.watchNewRoots()) {
       // In the service's own package, an early edit must never pass for generated code.
       const isOwn = ownPrefixes.some((prefix) => file.startsWith(prefix));
-      this.changes.addExisting(file, !isOwn && modifiedMs(file) > this.createdMs);
+      this.changes.addExisting(file, !isOwn && modifiedMs > this.createdMs);
     }
+  }
+
+  /** Watches the packages that {@link follow} has added since the start or the last call. */
+  async extend(): Promise<void> {
+    for (const file of (await this.watchNewRoots()).keys()) this.changes.addExisting(file, false);
   }
 
   close(): void {
     this.target = undefined;
     clearTimeout(this.timer);
-    for (const watcher of this.watchers) watcher.close();
+    for (const watcher of this.watchers.values()) void watcher.close();
   }
 
-  private onEvent(folder: string, event: string, name: string): void {
-    if (isIgnored(name)) return;
-    const path = join(folder, name);
-    if (SOURCE.test(name)) this.onWritten(path);
-    else if (event === 'rename' && (this.folders.has(path) || existsSync(`${path}/`))) {
-      const before = new Set(this.sources);
-      this.scan();
-      const after = new Set(this.sources);
-      for (const file of before) if (!after.has(file)) this.onWritten(file);
-      // A build may have replaced the folder by one with the same file names.
-      for (const file of after) if (!before.has(file) || file.startsWith(join(path, '/'))) this.onWritten(file);
+  /** Returns the source files that it finds, with their modification times. */
+  private async watchNewRoots(): Promise<Map<string, number>> {
+    const { watch } = await import('chokidar');
+    const found = new Map<string, number>();
+    for (const root of this.roots) {
+      if (this.target === undefined || this.watchers.has(root)) continue;
+      const watcher = watch(root, { ignored: this.filterOf(root), ...WATCH_OPTIONS });
+      this.watchers.set(root, watcher);
+      let isScanned = false;
+      watcher.on('error', (error) => printError(`flotilla: ${root} is not fully watched: ${messageOf(error)}`));
+      watcher.on('all', (event, file, stats) => {
+        if (!SOURCE.test(file)) return;
+        if (event === 'add' && !isScanned) found.set(file, stats?.mtimeMs ?? 0);
+        else this.onWritten(file);
+      });
+      await new Promise<void>((resolve) => watcher.once('ready', resolve));
+      isScanned = true;
     }
+    return found;
+  }
+
+  /** Returns a function that says which paths below `root` are ignored. */
+  private filterOf(root: string): (path: string, stats?: Stats) => boolean {
+    const folders = new Set<string>();
+    return (path, stats) => {
+      const name = basename(path);
+      if (resolve(path) === root) return false;
+      if (name.startsWith('.') || name === 'node_modules') return true;
+      if (stats === undefined || folders.has(path)) return false;
+      if (!stats.isDirectory()) return !SOURCE.test(name);
+      // One import from the root of a workspace must not add all its packages.
+      if (folders.size === FOLDERS_MAX || (!this.ownRoots.has(root) && isPackage(path))) return true;
+      folders.add(path);
+      if (folders.size === FOLDERS_MAX) printError(`flotilla: only ${FOLDERS_MAX} folders of ${root} are watched`);
+      return false;
+    };
   }
 
   private onWritten(file: string): void {
@@ -89,68 +107,15 @@ export class SourceWatcher {
   private onSettled(): void {
     const hasChanged = this.changes.take(this.target?.isLoading === true);
     if (this.changes.isPending) this.timer = setTimeout(() => this.onSettled(), SETTLE_MS);
-    if (hasChanged || !this.changes.isPending) this.scan();
     if (hasChanged) this.target?.reload();
   }
-
-  private scan(): void {
-    const before = this.watchers;
-    this.watchers = [];
-    this.sources = [];
-    this.folders = new Set();
-    // In order, so that a large dependency cannot use up the limit before the service's own package.
-    for (const root of this.roots) if (!this.watchTree(root)) break;
-    for (const watcher of before) watcher.close();
-  }
-
-  /** Returns false if no more folders can be watched. */
-  private watchTree(root: string): boolean {
-    const queue = [root];
-    for (const folder of queue) {
-      if (this.folders.has(folder)) continue;
-      this.folders.add(folder);
-      try {
-        const subfolders = this.watchFolder(folder);
-        // One import from the root of a workspace must not add all its packages.
-        queue.push(...subfolders.filter((inner) => this.ownRoots.has(root) || !isPackage(inner)));
-      } catch (error) {
-        if (['ENOENT', 'EACCES'].includes(systemCode(error))) continue;
-        printError(`flotilla: ${folder} and further folders are not watched: ${messageOf(error)}`);
-        return false;
-      }
-    }
-    return true;
-  }
-
-  /** Returns its subfolders. */
-  private watchFolder(folder: string): string[] {
-    if (this.watchers.length === FOLDERS_MAX) throw new Error(`the limit is ${FOLDERS_MAX} folders`);
-    const watcher = watch(folder, (event, name) => this.onEvent(folder, event, name ?? ''));
-    this.watchers.push(watcher.on('error', () => undefined));
-    const subfolders: string[] = [];
-    for (const entry of readdirSync(folder, { withFileTypes: true })) {
-      if (isIgnored(entry.name)) continue;
-      if (entry.isDirectory()) subfolders.push(join(folder, entry.name));
-      else if (SOURCE.test(entry.name)) this.sources.push(join(folder, entry.name));
-    }
-    return subfolders;
-  }
-}
-
-function modifiedMs(file: string): number {
-  try {
-    return statSync(file).mtimeMs;
-  } catch {
-    return 0;
-  }
-}
-
-function isIgnored(name: string): boolean {
-  return name.startsWith('.') || name === 'node_modules';
 }
 
 /** Without JSON, which services often write themselves. */
 const SOURCE = /\.(?:[cm]?[jt]s|[jt]sx)$/;
 /** One save causes several events. */
 const SETTLE_MS = 100;
+/** A service without a package.json may be in a home directory. */
 const FOLDERS_MAX = 5_000;
+/** `atomic` would delay events, and {@link SourceChanges} must know whether they came during a load. */
+const WATCH_OPTIONS = { atomic: false, alwaysStat: true, followSymlinks: false, ignorePermissionErrors: true };
