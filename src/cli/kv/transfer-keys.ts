@@ -43,9 +43,14 @@ export async function runImport(file: string, flags: KvFlags): Promise<number> {
         count += batch.length;
         progress.show(`imported ${count} keys`);
       }
-    } finally {
+    } catch (error) {
       progress.end();
+      printError(
+        `flotilla: the import is incomplete: ${count} keys were written, and possibly more; it can be run again`,
+      );
+      throw error;
     }
+    progress.end();
     if (flags.json) printJson({ count, revision });
     else print(`imported ${count} keys; revision ${revision}`);
     return EXIT_OK;
