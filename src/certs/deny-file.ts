@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { DENY_LIST_FORMAT, parseDenyList, parseFingerprint } from './deny-list.js';
+import { parseDenyList, parseFingerprint } from './deny-list.js';
 import { CERTIFICATE_MODE, readIfPresent, replaceFile } from './files.js';
 
 /** Path of the deny list in a certificate directory. */
@@ -18,7 +18,7 @@ export function denyFileOf(dir: string): string {
 export function addToDenyList(dir: string, fingerprint: string, note = ''): boolean {
   const file = denyFileOf(dir);
   const entry = parseFingerprint(fingerprint, 'fingerprint');
-  const text = readIfPresent(file, DENY_LIST_FORMAT) ?? DENY_LIST_HEADER;
+  const text = readDenyFile(file) ?? DENY_LIST_HEADER;
   if (parseDenyList(text, file).includes(entry)) return false;
   const comment = note === '' ? '' : ` # ${note.replaceAll(/\s+/g, ' ')}`;
   rewrite(file, `${text}${text === '' || text.endsWith('\n') ? '' : '\n'}${entry}${comment}\n`);
@@ -33,7 +33,7 @@ export function addToDenyList(dir: string, fingerprint: string, note = ''): bool
 export function removeFromDenyList(dir: string, fingerprint: string): boolean {
   const file = denyFileOf(dir);
   const entry = parseFingerprint(fingerprint, 'fingerprint');
-  const text = readIfPresent(file, DENY_LIST_FORMAT) ?? '';
+  const text = readDenyFile(file) ?? '';
   if (!parseDenyList(text, file).includes(entry)) return false;
   const kept = text.split('\n').filter((line) => !parseDenyList(line, file).includes(entry));
   rewrite(file, kept.join('\n'));
@@ -42,10 +42,14 @@ export function removeFromDenyList(dir: string, fingerprint: string): boolean {
 
 /** The fingerprints in `DIR/denied.txt`. There are none when the file does not exist. */
 export function readDenyList(dir: string): string[] {
-  return parseDenyList(readIfPresent(denyFileOf(dir), DENY_LIST_FORMAT) ?? '', denyFileOf(dir));
+  return parseDenyList(readDenyFile(denyFileOf(dir)) ?? '', denyFileOf(dir));
 }
 
-/** Writes UTF-8, preserving the file's line endings. */
+function readDenyFile(file: string): string | undefined {
+  return readIfPresent(file, 'save it as UTF-8');
+}
+
+/** Preserves the file's line endings. */
 function rewrite(file: string, text: string): void {
   const hasCrlf = existsSync(file) && readFileSync(file).includes('\r');
   replaceFile(file, hasCrlf ? text.replaceAll('\n', '\r\n') : text, CERTIFICATE_MODE);

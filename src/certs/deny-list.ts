@@ -1,5 +1,4 @@
 import { FlotillaError } from '../base/index.js';
-import type { TextFormat } from '../system/index.js';
 
 /**
  * Parses a deny list: one SHA-256 fingerprint per line, with or without colons; `#` starts a comment. An invalid line
@@ -26,5 +25,3 @@ export function parseFingerprint(text: string, where: string): string {
   }
   return digits;
 }
-
-export const DENY_LIST_FORMAT: TextFormat = { comment: /#/ };

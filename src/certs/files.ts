@@ -7,7 +7,7 @@ import { existsSync, linkSync, mkdirSync, readdirSync, renameSync, rmSync, write
 import { dirname, join } from 'node:path';
 import { FlotillaError, isError } from '../base/index.js';
 import { isMissingFile, readTextSync, syncNameOfSync } from '../system/index.js';
-import { PEM_FORMAT } from './pem.js';
+import { PEM_ADVICE } from './pem.js';
 
 /** File mode of private keys: only the owner may read them. */
 export const KEY_MODE = 0o600;
@@ -36,9 +36,9 @@ export function replaceFile(file: string, text: string, mode: number): void {
 }
 
 /** The text of a file, or `undefined` when it does not exist. */
-export function readIfPresent(file: string, format = PEM_FORMAT): string | undefined {
+export function readIfPresent(file: string, encodingAdvice = PEM_ADVICE): string | undefined {
   try {
-    return readTextSync(file, format);
+    return readTextSync(file, encodingAdvice);
   } catch (error) {
     if (isMissingFile(error)) return undefined;
     throw error;

@@ -9,7 +9,6 @@ export {
 } from './credentials.js';
 export { addToDenyList, denyFileOf, readDenyList, removeFromDenyList } from './deny-file.js';
 export {
-  DENY_LIST_FORMAT,
   parseDenyList,
   parseFingerprint,
 } from './deny-list.js';
@@ -28,5 +27,5 @@ export {
   type NodeCertificateOptions,
   workerCertificateId,
 } from './node-certificate.js';
-export { PEM_FORMAT } from './pem.js';
+export { PEM_ADVICE } from './pem.js';
 export { type CertificateInfo, readCertificate } from './read-certificate.js';

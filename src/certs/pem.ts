@@ -4,7 +4,6 @@
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { FlotillaError } from '../base/index.js';
-import type { TextFormat } from '../system/index.js';
 
 /** All certificates in a PEM text, in order. @throws FlotillaError `CERT_INVALID`; the message names `file` */
 export function parseCertificates(pem: string, file: string): [X509Certificate, ...X509Certificate[]] {
@@ -27,11 +26,8 @@ export function parseKey(pem: string, file: string): KeyObject {
   return parse(block, 'private key', createPrivateKey);
 }
 
-/** Text outside the blocks is ignored, and the blocks are checked when they are parsed. */
-export const PEM_FORMAT: TextFormat = {
-  comment: /^/,
-  advice: 'it must be PEM; `openssl` can convert DER and PKCS #12',
-};
+/** What to do about a file of certificates or keys that is not UTF-8. */
+export const PEM_ADVICE = 'convert DER or PKCS #12 to PEM with `openssl`, and save PEM as UTF-8';
 
 interface PemBlock {
   readonly label: string;

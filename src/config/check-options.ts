@@ -2,14 +2,6 @@ import * as v from 'valibot';
 import { FlotillaError, isDate, nearest } from '../base/index.js';
 import { type GroupSchema, isGroup, optionsSchema, type ParsedOptions } from './schema/options.js';
 
-/** An invalid or unknown option. */
-export interface OptionProblem {
-  /** The keys that lead to the option: `['transport', 'idleTimeoutMs']`. */
-  readonly path: readonly string[];
-  /** `option transport.idleTimeoutMs is -5; allowed: 100..3600000`, or `unknown option transport.idleTimeout; ...`. */
-  readonly message: string;
-}
-
 /** Spells a key the way the user writes it: `idleTimeoutMs` in code, `idle_timeout_ms` in a file. */
 export type Spelling = (key: string) => string;
 
@@ -21,16 +13,16 @@ export type Spelling = (key: string) => string;
 export function checkOptions(input: unknown): ParsedOptions {
   const result = inspect(input, (key) => key);
   if ('options' in result) return result.options;
-  throw new FlotillaError('OPTION_INVALID', result.problems.map((problem) => problem.message).join('; '));
+  throw new FlotillaError('OPTION_INVALID', result.problems.join('; '));
 }
 
-/** Checks options that will be merged with others later. Returns no problems when they are valid. */
-export function findProblems(input: unknown, spell: Spelling): OptionProblem[] {
+/** Checks options that will be merged with others later. Returns a message for each invalid or unknown one. */
+export function findProblems(input: unknown, spell: Spelling): string[] {
   const result = inspect(input, spell);
   return 'options' in result ? [] : result.problems;
 }
 
-function inspect(input: unknown, spell: Spelling): { options: ParsedOptions } | { problems: OptionProblem[] } {
+function inspect(input: unknown, spell: Spelling): { options: ParsedOptions } | { problems: string[] } {
   const lists = findListsAsGroups(input, optionsSchema, []);
   if (lists.length > 0) return { problems: lists.map(({ path, value }) => notAGroup(path, value, spell)) };
   const result = v.safeParse(optionsSchema, input);
@@ -54,10 +46,10 @@ function findListsAsGroups(
   });
 }
 
-function problemsOf(issues: readonly v.BaseIssue<unknown>[], spell: Spelling): OptionProblem[] {
+function problemsOf(issues: readonly v.BaseIssue<unknown>[], spell: Spelling): string[] {
   return issues.map((issue) => {
     const path = (issue.path ?? []).map((item) => String(item.key));
-    return { path, message: describe(issue, path, spell) };
+    return describe(issue, path, spell);
   });
 }
 
@@ -65,16 +57,14 @@ function describe(issue: v.BaseIssue<unknown>, path: readonly string[], spell: S
   const name = nameOf(path, spell);
   if (issue.type !== 'strict_object') return `option ${name} is ${show(issue.input)}; allowed: ${issue.message}`;
   if (issue.expected === 'never') return `unknown option ${name}${advice(path, spell)}`;
-  return notAGroup(path, issue.input, spell).message;
+  return notAGroup(path, issue.input, spell);
 }
 
-function notAGroup(path: readonly string[], value: unknown, spell: Spelling): OptionProblem {
+function notAGroup(path: readonly string[], value: unknown, spell: Spelling): string {
   const name = nameOf(path, spell);
-  const message =
-    name === ''
-      ? `options are ${show(value)}; allowed: an object`
-      : `option ${name} is ${show(value)}; allowed: a group of options`;
-  return { path, message };
+  return name === ''
+    ? `options are ${show(value)}; allowed: an object`
+    : `option ${name} is ${show(value)}; allowed: a group of options`;
 }
 
 function nameOf(path: readonly string[], spell: Spelling): string {

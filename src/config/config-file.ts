@@ -18,30 +18,23 @@ export interface ConfigFile {
  * Reads options from a TOML file. It has a table for each group (`[transport]`, `[network.bulk]`), with keys in
  * snake_case (`idle_timeout_ms`). `preset = "lan"` may appear at the top.
  *
- * @throws FlotillaError `FILE_UNUSABLE` when the file cannot be read or is neither UTF-8 nor UTF-16;
- *   `OPTION_INVALID`, with the file and line, for any error in it
+ * @throws FlotillaError `FILE_UNUSABLE` when the file cannot be read or is not UTF-8;
+ *   `OPTION_INVALID`, with the file and the option, or the line of a syntax error
  */
 export function loadConfigFile(path: string): ConfigFile {
-  return parseConfig(readTextSync(path, { comment: BEFORE_COMMENT }), path);
+  return parseConfig(readTextSync(path), path);
 }
-
-/** The start of a line with a `#` outside of strings. */
-const BEFORE_COMMENT = /^(?:[^#"']|"(?:[^"\\]|\\.)*"|'[^']*')*#/;
 
 /** Reads options from the text of a TOML file. `path` is the file name for error messages. */
 export function parseConfig(text: string, path: string): ConfigFile {
-  const where = (keys: readonly string[]): string => `${path}:${lineOf(text, keys)}`;
-  const table = camelKeys(parseToml(text, path), [], where);
+  const table = camelKeys(parseToml(text, path), [], path);
   const { preset, ...options } = withoutCompatibility(table, `${path}: option compatibility`);
   if (preset !== undefined && (typeof preset !== 'string' || !isPreset(preset))) {
     const problem = `option preset is ${JSON.stringify(preset)}; allowed: ${PRESET_NAMES.join(', ')}`;
-    throw new FlotillaError('OPTION_INVALID', `${where(['preset'])}: ${problem}`);
+    throw new FlotillaError('OPTION_INVALID', `${path}: ${problem}`);
   }
   const problems = findProblems(options, snakeCase);
-  if (problems.length > 0) {
-    const messages = problems.map((problem) => `${where(problem.path)}: ${problem.message}`);
-    throw new FlotillaError('OPTION_INVALID', messages.join('; '));
-  }
+  if (problems.length > 0) throw new FlotillaError('OPTION_INVALID', `${path}: ${problems.join('; ')}`);
   return { preset, options };
 }
 
@@ -67,10 +60,11 @@ function lookalikeIn(line: string): string {
   return `; the line has the character U+${code}, which is not an ASCII space or quote`;
 }
 
+/** @param path the keys that lead to `table` */
 function camelKeys(
   table: Readonly<Record<string, unknown>>,
   path: readonly string[],
-  where: (path: readonly string[]) => string,
+  file: string,
 ): Record<string, unknown> {
   const result: Record<string, unknown> = {};
   for (const [key, value] of Object.entries(table)) {
@@ -78,60 +72,9 @@ function camelKeys(
     const keyPath = [...path, name];
     if (Object.hasOwn(result, name)) {
       const repeated = keyPath.map(snakeCase).join('.');
-      throw new FlotillaError(
-        'OPTION_INVALID',
-        `${where(keyPath)}: option ${repeated} is given twice, in two spellings`,
-      );
+      throw new FlotillaError('OPTION_INVALID', `${file}: option ${repeated} is given twice, in two spellings`);
     }
-    result[name] = isRecord(value) && !isDate(value) ? camelKeys(value, keyPath, where) : value;
+    result[name] = isRecord(value) && !isDate(value) ? camelKeys(value, keyPath, file) : value;
   }
   return result;
-}
-
-/**
- * Finds the line, counted from 1, at which a TOML text sets an option. `path` has the option's keys in camelCase. When
- * the key itself is not found, the result is the line of the innermost table that contains it, or 1.
- *
- * The TOML parser reports no positions, so this function reads the headers and keys again and skips the values. Use it
- * for error messages only.
- */
-function lineOf(text: string, path: readonly string[]): number {
-  let best = 1;
-  let bestLength = 0;
-  let table: string[] = [];
-  for (const { line, number } of statements(text)) {
-    const header = /^\[{1,2}([^\]]+)\]/.exec(line)?.[1];
-    const key = header === undefined ? /^((?:[\w-]+|"[^"]*"|'[^']*'|\s*\.\s*)+?)\s*=/.exec(line)?.[1] : undefined;
-    if (header !== undefined) table = keysOf(header);
-    if (header === undefined && key === undefined) continue;
-    const here = key === undefined ? table : [...table, ...keysOf(key)];
-    const matches = here.every((part, index) => part === path[index]);
-    if (matches && here.length > bestLength) {
-      best = number;
-      bestLength = here.length;
-    }
-  }
-  return best;
-}
-
-/** Yields the lines at which a statement may start. Lines within a multi-line string are skipped. */
-function* statements(text: string): Generator<{ line: string; number: number }> {
-  let closing: string | undefined;
-  for (const [index, raw] of text.split('\n').entries()) {
-    const line = raw.trim();
-    if (closing !== undefined) {
-      if (line.includes(closing)) closing = undefined;
-      continue;
-    }
-    yield { line, number: index + 1 };
-    const opening = /=\s*("""|''')/.exec(line);
-    const quotes = opening?.[1];
-    if (opening !== null && quotes !== undefined && !line.slice(opening.index + opening[0].length).includes(quotes)) {
-      closing = quotes;
-    }
-  }
-}
-
-function keysOf(dotted: string): string[] {
-  return dotted.split('.').map((part) => camelCase(part.trim().replace(/^(["'])(.*)\1$/, '$2')));
 }

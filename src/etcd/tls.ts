@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import { createServer, type DetailedPeerCertificate, type Server, type TLSSocket } from 'node:tls';
 import { etcdUserId } from '../access/index.js';
 import { type Clock, FlotillaError, type Logger, type PeerIdentity, type SocketAddress } from '../base/index.js';
-import { chainProblem, PEM_FORMAT, parseCredentials } from '../certs/index.js';
+import { chainProblem, PEM_ADVICE, parseCredentials } from '../certs/index.js';
 import { certificateDateMs, readText } from '../system/index.js';
 import { type AuthorityKind, type PortConnection, type PortCredentials, TlsPort } from '../tls-port/index.js';
 import { chainOf, loadTlsMaterial, readPeerCertificate, type TlsOptions } from '../transport/index.js';
@@ -150,7 +150,7 @@ async function loadCredentials(
   const node = await loadTlsMaterial(tls, clock, previous?.node);
   const { certFile, keyFile, clientCaFile } = etcdTls;
   const [ca, cert = node.cert, key = node.key] = await Promise.all(
-    [clientCaFile, certFile, keyFile].map((file) => (file === undefined ? undefined : readText(file, PEM_FORMAT))),
+    [clientCaFile, certFile, keyFile].map((file) => (file === undefined ? undefined : readText(file, PEM_ADVICE))),
   );
   const names = {
     ca: clientCaFile ?? node.names.ca,

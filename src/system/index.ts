@@ -23,7 +23,8 @@ export {
   standardLogger,
 } from './standard-logger.js';
 export { syncFile, syncFileData, syncNameOf, syncNameOfSync } from './sync-directory.js';
-export { isMissingFile, readLines, readText, readTextSync, type TextFormat } from './text-file.js';
+export { isMissingFile, readText, readTextSync } from './text-file.js';
+export { readLines } from './text-lines.js';
 export {
   clearInterval,
   clearTimeout,

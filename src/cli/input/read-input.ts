@@ -1,14 +1,15 @@
 import { createReadStream } from 'node:fs';
+import { Readable } from 'node:stream';
 import { messageOf } from '../../base/index.js';
 import { readLines } from '../../system/index.js';
 import { UsageError } from '../failure.js';
 
 /** Parses the JSON argument of a command. The argument `-` stands for standard input. */
 export async function readJson(text: string): Promise<unknown> {
-  if (text !== '-') return parseJson(text, ARGUMENT);
+  const { input, name } = sourceOf(text);
   const lines: string[] = [];
-  for await (const line of readLines(process.stdin, STANDARD_INPUT)) lines.push(line);
-  return parseJson(lines.join('\n'), STANDARD_INPUT);
+  for await (const line of readLines(input, name)) lines.push(line);
+  return parseJson(lines.join('\n'), name);
 }
 
 /**
@@ -16,12 +17,18 @@ export async function readJson(text: string): Promise<unknown> {
  * are yielded as they arrive.
  */
 export async function* readJsonLines(text: string): AsyncGenerator<unknown, void, undefined> {
-  const name = text === '-' ? STANDARD_INPUT : ARGUMENT;
+  const { input, name } = sourceOf(text);
   let number = 0;
-  for await (const line of text === '-' ? readLines(process.stdin, name) : text.split('\n')) {
+  for await (const line of readLines(input, name)) {
     number += 1;
     if (line.trim() !== '') yield parseJson(line, name, number);
   }
+}
+
+/** An argument is read like a file, because the shell may have taken it from one. */
+function sourceOf(text: string): { input: Readable; name: string } {
+  if (text === '-') return { input: process.stdin, name: STANDARD_INPUT };
+  return { input: Readable.from([Buffer.from(text)], { objectMode: false }), name: ARGUMENT };
 }
 
 /**
@@ -51,26 +58,25 @@ export async function readJsonLinesFile(file: string): Promise<unknown[]> {
  * representable, an unpaired surrogate.
  *
  * @param name name of the file, stream or argument
- * @param firstLine line number at which `text` begins
- * @throws UsageError with the line and the cause
+ * @param line the line number, if `json` is one line of a longer input
+ * @throws UsageError with the cause
  */
-export function parseJson(text: string, name: string, firstLine = 1): unknown {
-  // An argument has a byte order mark when the shell has read it from a file.
-  const json = text.replace(/^\uFEFF/, '');
+export function parseJson(json: string, name: string, line?: number): unknown {
   const at = (index: number): string =>
-    name === ARGUMENT ? name : `${name}:${firstLine + json.slice(0, index).split('\n').length - 1}:`;
+    name === ARGUMENT ? name : `${name}:${line ?? json.slice(0, index).split('\n').length}:`;
   if (json.trim() === '') throw new UsageError(`${name} is empty; it must be JSON`);
   let value: unknown;
   try {
     value = JSON.parse(json);
   } catch (error) {
-    const index = errorIndex(json, messageOf(error));
-    const [line = ''] = json.slice(json.lastIndexOf('\n', index - 1) + 1).split('\n', 1);
-    const shown = line.length > SHOWN_MAX ? `${line.slice(0, SHOWN_MAX)}...` : line;
-    const advice = name === ARGUMENT ? `; write it in single quotes, such as '{"text":"a b"}'` : '';
-    // V8 appends an excerpt of several lines.
-    const cause = messageOf(error).replace(/, (?:\.{3})?".*is not valid JSON$/s, '');
-    throw new UsageError(`${at(index)} '${shown}' is not JSON (${cause})${advice}`);
+    // V8 gives either a position or an excerpt, which may have several lines.
+    const cause = messageOf(error).replaceAll(/\n\s*/g, ' ');
+    if (name !== ARGUMENT)
+      throw new UsageError(`${line === undefined ? `${name}:` : at(0)} the text is not JSON (${cause})`);
+    const shown = json.replaceAll(/\n\s*/g, ' ').slice(0, SHOWN_MAX) + (json.length > SHOWN_MAX ? '...' : '');
+    throw new UsageError(
+      `${name} '${shown}' is not JSON (${cause}); write it in single quotes, such as '{"text":"a b"}'`,
+    );
   }
   checkLossless(json, at);
   return value;
@@ -109,30 +115,8 @@ function numberProblem(token: string): string | undefined {
   return `has the number ${token}, which would become ${number}; write it as a string`;
 }
 
-/** V8 gives no position for an unexpected token. It is the last character of the shortest prefix that has this error. */
-function errorIndex(json: string, message: string): number {
-  if (!message.startsWith(UNEXPECTED)) return Number(/at position (\d+)/.exec(message)?.[1] ?? json.trimEnd().length);
-  let [good, bad] = [0, json.length];
-  while (bad - good > 1) {
-    const middle = (good + bad) >>> 1;
-    if (hasUnexpectedToken(json.slice(0, middle))) bad = middle;
-    else good = middle;
-  }
-  return good;
-}
-
-function hasUnexpectedToken(json: string): boolean {
-  try {
-    JSON.parse(json);
-    return false;
-  } catch (error) {
-    return messageOf(error).startsWith(UNEXPECTED);
-  }
-}
-
 export const STANDARD_INPUT = 'standard input';
 const ARGUMENT = 'argument JSON';
-const UNEXPECTED = 'Unexpected token';
 /** In valid JSON without escapes: a string with the colon that may follow it, a number, or a brace. */
 const TOKENS = /("[^"]*")(\s*:)?|-?\d[\d.eE+-]*|[{}]/g;
 const SHOWN_MAX = 80;

@@ -10,10 +10,9 @@ import {
 import {
   type CredentialTexts,
   chainProblem,
-  DENY_LIST_FORMAT,
   expiredIssuerProblem,
   issuerExpiryOf,
-  PEM_FORMAT,
+  PEM_ADVICE,
   parseCredentials,
   parseDenyList,
   parseFingerprint,
@@ -146,7 +145,7 @@ export async function loadDenyList(options: TlsOptions): Promise<ReadonlySet<str
   if ('ca' in options) return new Set(options.deny?.map((entry) => parseFingerprint(entry, 'tls.deny')));
   const { denyFile } = options;
   if (denyFile === undefined) return NONE;
-  const text = await readText(denyFile, DENY_LIST_FORMAT).catch((error: unknown) =>
+  const text = await readText(denyFile).catch((error: unknown) =>
     isMissingFile(error) ? '' : Promise.reject(invalid(messageOf(error), error)),
   );
   return new Set(parseDenyList(text, denyFile));
@@ -164,7 +163,7 @@ async function readFiles(files: CredentialTexts): Promise<CredentialTexts> {
 
 async function readPem(file: string): Promise<string> {
   try {
-    return await readText(file, PEM_FORMAT);
+    return await readText(file, PEM_ADVICE);
   } catch (cause) {
     if (!isMissingFile(cause)) throw invalid(messageOf(cause), cause);
     throw new FlotillaError('CERT_MISSING', `${file} does not exist: run \`flotilla certs init\``, { cause });

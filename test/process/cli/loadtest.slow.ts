@@ -51,7 +51,7 @@ describe('flotilla loadtest', () => {
     sandbox.file('pretty.json', '{\n  "a": 1\n}\n');
     sandbox.file('empty.jsonl', '\n');
     const cases: [string, number, string][] = [
-      ['app.note --input-file bad.jsonl', 2, "bad.jsonl:3: '{a: 3}' is not JSON"],
+      ['app.note --input-file bad.jsonl', 2, 'bad.jsonl:3: the text is not JSON'],
       ['app.note --input-file pretty.json', 2, 'pretty.json:1: each line must be one whole JSON value'],
       ['app.note --input-file empty.jsonl', 2, 'empty.jsonl is empty'],
       ['app.note --report missing/report.html', 1, 'missing/report.html cannot be written (ENOENT)'],

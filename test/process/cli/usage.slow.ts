@@ -43,7 +43,7 @@ describe('flotilla', () => {
     const file = sandbox.file('bad.toml', '[rpc]\nlanes = 0\n');
     const { code, stderr } = await sandbox.run(['call', 'a.b', '--config', file]);
     expect(code).to.equal(2);
-    expect(stderr).to.match(/^flotilla: OPTION_INVALID: .*bad\.toml:2: .*rpc\.lanes.*allowed: 1\.\.64.*\n$/);
+    expect(stderr).to.match(/^flotilla: OPTION_INVALID: .*bad\.toml: .*rpc\.lanes.*allowed: 1\.\.64.*\n$/);
   });
 
   it('reports in one line why a command failed, with exit code 1', async () => {

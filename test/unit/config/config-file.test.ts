@@ -22,7 +22,7 @@ describe('loadConfigFile', () => {
     });
     writeFileSync(file, '\n[rpc]\nlanes = 0\n');
     expect(() => loadConfigFile(file))
-      .to.throw(`${file}:3: option rpc.lanes is 0; allowed: 1..64`)
+      .to.throw(`${file}: option rpc.lanes is 0; allowed: 1..64`)
       .with.property('code', 'OPTION_INVALID');
   });
 
@@ -46,13 +46,17 @@ describe('a configuration file from Windows or a web page', () => {
     return loadConfigFile(file).preset;
   }
 
-  it('may be UTF-16, and have a comment in any encoding', () => {
-    expect(load(Buffer.from('\uFEFFpreset = "lan"\r\n', 'utf16le'))).to.equal('lan');
-    expect(load(Buffer.from('preset = "lan" # Jürgen\'s\r\n', 'latin1'))).to.equal('lan');
+  it('may have a byte order mark and CRLF', () => {
+    expect(load(Buffer.from('\uFEFFpreset = "lan" # Jürgen\r\n'))).to.equal('lan');
   });
 
-  it('is rejected with the line of a value in another encoding, or of a no-break space', () => {
-    expect(() => load(Buffer.from('\npreset = "#ü"', 'latin1'))).to.throw(/f\.toml:2: .*not valid UTF-8/);
+  it('is rejected in another encoding', () => {
+    for (const encoding of ['utf16le', 'latin1'] as const) {
+      expect(() => load(Buffer.from('preset = "lan" # Jürgen\r\n', encoding))).to.throw(/f\.toml: .*not UTF-8/);
+    }
+  });
+
+  it('is rejected with the line of a no-break space', () => {
     expect(() => load(Buffer.from('\npreset =\u00A0"lan"'))).to.throw(/f\.toml:2: .*U\+00A0/);
   });
 });
@@ -86,36 +90,25 @@ describe('parseConfig', () => {
     expect(settings.retry.budget.tokensMax).to.equal(7);
   });
 
-  it('names the line of a wrong value, however the key is written', () => {
-    expect(errorOf('# x\n[transport]\n# idle_timeout_ms = 1\nidle_timeout_ms = -5\n')).to.equal(
-      'f.toml:4: option transport.idle_timeout_ms is -5; allowed: 100..3600000',
+  it('names each wrong option by its full path, however its key is written', () => {
+    expect(errorOf('[ transport ]\n"idleTimeoutMs" = -5\n[retry]\nbackoff = { base_ms = 0 }')).to.match(
+      /^f\.toml: option transport\.idle_timeout_ms is -5; allowed: 100\.\.3600000; option retry\.backoff\.base_ms is 0/,
     );
-    expect(errorOf('[ transport ]\n"idle_timeout_ms" = -5')).to.match(/^f\.toml:2: /);
-    expect(errorOf('\ntransport . idle_timeout_ms = -5')).to.match(/^f\.toml:2: option transport\.idle_timeout_ms/);
-    expect(errorOf('[rpc]\n\nretry = 1\n[retry]\nbackoff = { base_ms = 0 }')).to.match(
-      /f\.toml:5: option retry\.backoff\.base_ms is 0/,
-    );
-    expect(errorOf('[rpc]\r\nlanes = 0\r\n')).to.match(/^f\.toml:2: option rpc\.lanes is 0/);
-  });
-
-  it('does not mistake text inside a multi-line string for a key', () => {
-    const text = '[balancing]\nzone = """\n[rpc]\nlanes = 1\n"""\n[rpc]\nlanes = 0\n';
-    expect(errorOf(text)).to.match(/f\.toml:7: option rpc\.lanes is 0/);
   });
 
   it('names unknown keys in the file’s spelling', () => {
     expect(errorOf('[transport]\nidle_timeot_ms = 5\n')).to.equal(
-      'f.toml:2: unknown option transport.idle_timeot_ms; did you mean transport.idle_timeout_ms?',
+      'f.toml: unknown option transport.idle_timeot_ms; did you mean transport.idle_timeout_ms?',
     );
     expect(errorOf('idle_timeout_ms = 5')).to.equal(
-      'f.toml:1: unknown option idle_timeout_ms; did you mean transport.idle_timeout_ms?',
+      'f.toml: unknown option idle_timeout_ms; did you mean transport.idle_timeout_ms?',
     );
   });
 
   it('accepts camelCase keys but not both spellings of one', () => {
     expect(parseConfig('[rpc]\ntimeoutMs = 5', 'f.toml').options).to.deep.equal({ rpc: { timeoutMs: 5 } });
     expect(errorOf('[rpc]\ntimeoutMs = 5\ntimeout_ms = 6')).to.equal(
-      'f.toml:2: option rpc.timeout_ms is given twice, in two spellings',
+      'f.toml: option rpc.timeout_ms is given twice, in two spellings',
     );
   });
 
@@ -129,7 +122,7 @@ describe('parseConfig', () => {
 
   it('rejects unknown presets', () => {
     expect(errorOf('\npreset = "moon"')).to.equal(
-      'f.toml:2: option preset is "moon"; allowed: local, lan, cloud, wan, development',
+      'f.toml: option preset is "moon"; allowed: local, lan, cloud, wan, development',
     );
   });
 });

@@ -1,6 +1,6 @@
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from 'node:crypto';
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { expect } from 'chai';
 import { type NodeRole, silentLogger } from '../../../../src/base/index.js';
 import { ensureNodeCertificate, readCertificate } from '../../../../src/certs/index.js';
@@ -59,15 +59,14 @@ describeTransports('certificates from CAs other than the development CA', (endpo
     return server;
   }
 
-  const LAYOUTS: Record<string, (pem: string) => string | Buffer> = {
+  const LAYOUTS: Record<string, (pem: string) => string> = {
     'a byte order mark': (pem) => `\uFEFF${pem}`,
-    'UTF-16 and CRLF': (pem) => Buffer.from(`\uFEFF${pem.replaceAll('\n', '\r\n')}`, 'utf16le'),
+    CRLF: (pem) => pem.replaceAll('\n', '\r\n'),
     'no line end between blocks': (pem) => pem.replaceAll('-----\n-----', '----------').trim(),
     'the indentation of YAML': (pem) => pem.replaceAll(/^/gm, '    '),
     'spaces for line ends': (pem) => pem.replaceAll('\n', ' '),
-    'a NUL at the end': (pem) => `${pem}\0`,
     'escaped line ends': (pem) => JSON.stringify(pem),
-    'bag attributes in Windows-1252': (pem) => Buffer.from(`Bag Attributes\n friendlyName: Jürgen\n${pem}`, 'latin1'),
+    'bag attributes': (pem) => `Bag Attributes\n friendlyName: Jürgen\n${pem}`,
   };
   for (const [name, layout] of Object.entries(LAYOUTS)) {
     it(`work with ${name}`, async () => {
@@ -145,7 +144,7 @@ describeTransports('certificates from CAs other than the development CA', (endpo
     ],
     'an encrypted PKCS #8 key': [() => encrypted('pkcs8'), /n1\.key is encrypted/],
     'an encrypted SEC 1 key': [() => encrypted('sec1'), /n1\.key is encrypted/],
-    DER: [async () => ({ ...(await contents()), ca: new X509Certificate(root.pem).raw }), /ca\.crt:\d+: .*PEM.*DER/],
+    DER: [async () => ({ ...(await contents()), ca: new X509Certificate(root.pem).raw }), /ca\.crt: .*DER.* to PEM/],
     'a file that is cut off': [
       async () => ({ ...(await contents()), ca: root.pem + upper.pem.slice(0, 200) }),
       /ca\.crt:\d+: the certificate has no END line/,
@@ -279,8 +278,32 @@ describeTransports('certificates from CAs other than the development CA', (endpo
     const server = await serve(await contents());
     const { denyFile } = write(await contents({ by: upper }));
     const printed = `sha256 Fingerprint=${Array(32).fill('AB').join(':')}`;
-    writeFileSync(denyFile, Buffer.from(`\uFEFF${printed}\r\n`, 'utf16le'));
+    writeFileSync(denyFile, `\uFEFF${printed}\r\n`);
     expect(await server.reloadTls()).to.equal(true);
     expect([...server.trust.denied]).to.deep.equal(['ab'.repeat(32)]);
+  });
+
+  it('fail the start in UTF-16, and are reported at a reload without lifting a denial', async () => {
+    const errors: object[] = [];
+    const logger = { ...silentLogger, error: (fields: object) => void errors.push(fields) };
+    const own = await contents();
+    const tls = { ...write(own), reloadIntervalMs: 0 };
+    writeFileSync(tls.denyFile, `${'ab'.repeat(32)}\n`);
+    const server = await endpoint('director', 'n1', { tls, logger });
+    for (const file of [tls.denyFile, tls.caFile, tls.certFile, tls.keyFile]) {
+      const text = readFileSync(file, 'utf8');
+      const message = new RegExp(`${basename(file)}: the text is not UTF-8.*PowerShell`);
+      for (const mark of ['\uFEFF', '']) {
+        writeFileSync(file, mark + text, 'utf16le');
+        await rejects(endpoint('director', 'n1', { tls }), message, 'CERT_INVALID');
+        errors.length = 0;
+        expect(await server.reloadTls()).to.equal(false);
+        expect(JSON.stringify(errors)).to.match(message);
+        expect([...server.trust.denied]).to.deep.equal(['ab'.repeat(32)]);
+        writeFileSync(file, text);
+        await server.reloadTls();
+      }
+    }
+    writeFileSync(tls.denyFile, '');
   });
 });

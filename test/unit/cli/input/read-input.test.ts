@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { parseJson } from '../../../../src/cli/input/read-input.js';
+import { parseJson, readJson } from '../../../../src/cli/input/read-input.js';
 
 describe('JSON input', () => {
   const parse = (text: string) => () => parseJson(text, 'txn.json');
@@ -9,15 +9,17 @@ describe('JSON input', () => {
     expect(parseJson(JSON.stringify(text), 'file') === text).to.equal(true);
   });
 
-  it('may begin with a byte order mark, which Windows tools write', () => {
-    expect(parseJson('\uFEFF{"text":"\uFEFFa"}', 'standard input')).to.deep.equal({ text: '\uFEFFa' });
+  it('may begin with a byte order mark, also in an argument that the shell has read from a file', async () => {
+    expect(await readJson('\uFEFF{"text":\r\n"\uFEFFä"}')).to.deep.equal({ text: '\uFEFFä' });
   });
 
-  it('is rejected with the line of a syntax error, and without advice about the shell', () => {
-    expect(parse('{\n"do": [\n1,\n]\n}')).to.throw(/^txn\.json:4: '\]' is not JSON \(Unexpected token '\]'\)$/);
+  it('is rejected in one line that locates a syntax error, and without advice about the shell', () => {
+    expect(parse('{\n"do": [\n1,\n]\n}')).to.throw(
+      /^txn\.json: the text is not JSON \(Unexpected token '\]'.* 1, \].*\)$/,
+    );
+    expect(parse('{\n"a": 1\n"b": 2\n}')).to.throw(/^txn\.json: .* at position 9/);
+    expect(() => parseJson('{a}', 'keys.jsonl', 7)).to.throw(/^keys\.jsonl:7: the text is not JSON/);
     expect(parse('\n')).to.throw('txn.json is empty');
-    expect(parse('{\n"a": 1\n"b": 2\n}')).to.throw(/^txn\.json:3: /);
-    expect(parse('{\n"a": [\n\n')).to.throw(/^txn\.json:2: /);
   });
 
   it('is rejected where parsing would lose something', () => {

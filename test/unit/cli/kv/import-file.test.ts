@@ -20,8 +20,15 @@ describe('the file of kv import', () => {
 
   const failureOf = (work: Promise<unknown>): Promise<string> => work.then(String, (error: Error) => error.message);
 
-  it('may be written by PowerShell', async () => {
-    expect(await read(Buffer.from('\uFEFF{"key":"ü","value":"ü"}\r\n\r\n', 'utf16le'))).to.deep.equal({ ü: 'c3bc' });
+  it('may have a byte order mark and CRLF', async () => {
+    expect(await read('\uFEFF{"key":"ü","value":"ü"}\r\n\r\n')).to.deep.equal({ ü: 'c3bc' });
+  });
+
+  it('is rejected in UTF-16, with or without a byte order mark', async () => {
+    for (const mark of ['\uFEFF', '']) {
+      const bytes = Buffer.from(`${mark}{"key":"k","value":"v"}\r\n`, 'utf16le');
+      expect(await failureOf(read(bytes))).to.match(/keys\.jsonl:1: the text is not UTF-8.*PowerShell/);
+    }
   });
 
   it('may have base64 that is URL-safe, unpadded or wrapped', async () => {
@@ -39,7 +46,7 @@ describe('the file of kv import', () => {
 
   it('is rejected with file, line and cause', async () => {
     const cases: [string, RegExp][] = [
-      ['{"key":"k","value":"Zürich"}', /not valid UTF-8/],
+      ['{"key":"k","value":"Zürich"}', /not UTF-8/],
       ['{"key":"k","base64":"data:text/plain;base64,aGk="}', /not valid base64.*data URL/],
       ['{"key":"k","base64":"aGk=aGk="}', /not valid base64: it contains "="/],
       ['{"key":"k","base64":"aGkha"}', /not valid base64.*truncated/],
