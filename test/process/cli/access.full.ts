@@ -39,6 +39,13 @@ describe('permissions, from the command line', () => {
     expect((await flotilla(['kv', 'put', 'other', '1'], 'client')).code).to.equal(0);
   });
 
+  it('can end an import midway, which the command reports', async () => {
+    sandbox.file('keys.jsonl', '{"key":"shop/imported","value":"1"}\n{"key":"other","value":"2"}\n');
+    const { code, stderr } = await flotilla(['kv', 'import', 'keys.jsonl'], 'anna');
+    expect(code).to.equal(1);
+    expect(stderr).to.include('the import is incomplete').and.to.include('has no right "write:other"');
+  });
+
   it('are explained by a test', async () => {
     const test = (who: string, right: string) => flotilla(['access', 'test', who, right]);
     const no = 'no: the rule for client:O=shop decides\n';
