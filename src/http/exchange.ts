@@ -5,7 +5,7 @@ import {
   loggedFailureOf,
   newFailureId,
   RpcError,
-  stallTolerantTimer,
+  setLivenessTimer,
   type Timer,
 } from '../base/index.js';
 import {
@@ -193,7 +193,7 @@ export class HttpExchange {
   private expect(what: string, timeoutMs: number | undefined): void {
     this.stallTimer?.cancel();
     if (!timeoutMs || this.isReleased) return;
-    this.stallTimer = stallTolerantTimer(systemClock, timeoutMs, () =>
+    this.stallTimer = setLivenessTimer(systemClock, timeoutMs, () =>
       this.abort(new Rejection('DEADLINE', `the gateway waited ${timeoutMs} ms for ${what}`)),
     );
   }

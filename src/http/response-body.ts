@@ -1,4 +1,4 @@
-import { stallTolerantTimer, type Timer } from '../base/index.js';
+import { setLivenessTimer, type Timer } from '../base/index.js';
 import { systemClock } from '../system/index.js';
 import type { HttpExchange } from './exchange.js';
 
@@ -134,7 +134,7 @@ export class ResponseBody {
     // A socket accepts more only when much of its buffer is free, so a slow reader's progress is invisible until then.
     const bufferedBytes = Math.min(this.sentBytes + 1, BUFFERED_BYTES_MAX);
     const timeoutMs = this.exchange.settings.stallTimeoutMs * Math.ceil(bufferedBytes / BYTES_PER_TIMEOUT);
-    this.stallTimer = stallTolerantTimer(systemClock, timeoutMs, () =>
+    this.stallTimer = setLivenessTimer(systemClock, timeoutMs, () =>
       this.fail(new Error(`the HTTP client has read nothing for ${timeoutMs} ms`)),
     );
   }

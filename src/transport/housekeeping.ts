@@ -1,4 +1,4 @@
-import { type Clock, LIVENESS_TIMER, loopBudget, READ_GRACE_MS, STALL_MS, type Timer } from '../base/index.js';
+import { type Clock, loopBudget, setLivenessTimer, type Timer } from '../base/index.js';
 
 /**
  * Runs periodic maintenance on an endpoint's connections, while it has any. A connection whose peer has opened and
@@ -31,13 +31,7 @@ export class Housekeeping<Connection> {
   schedule(): void {
     if (this.isDue) return;
     this.isDue = true;
-    const dueMs = this.clock.nowMs() + this.intervalMs;
-    const runPass = (): void => this.runSlice([...this.connections]);
-    this.timers.after(this.intervalMs, () => {
-      // After a pause of this process, read pending input first, so that no handshake times out spuriously.
-      if (this.clock.nowMs() - dueMs > STALL_MS) this.timers.after(READ_GRACE_MS, runPass);
-      else runPass();
-    });
+    this.timers.after(this.intervalMs, () => this.runSlice([...this.connections]));
   }
 
   private runSlice(connections: readonly Connection[]): void {
@@ -67,7 +61,7 @@ export function housekeepingIntervalMs(
   return Math.max(10, Math.min(1_000, Math.min(idleTimeoutMs, keepAliveMs || idleTimeoutMs, handshakeTimeoutMs) / 4));
 }
 
-/** The timers of an endpoint. They do not keep the process alive, and are cancelled together. */
+/** The liveness timers of an endpoint. They are cancelled together. */
 export class EndpointTimers {
   private readonly clock: Clock;
   private readonly timers = new Set<Timer>();
@@ -88,14 +82,10 @@ export class EndpointTimers {
   /** Calls `run` once. */
   after(delayMs: number, run: () => void): void {
     if (this.isCancelled) return;
-    const timer = this.clock.setTimer(
-      delayMs,
-      () => {
-        this.timers.delete(timer);
-        run();
-      },
-      LIVENESS_TIMER,
-    );
+    const timer = setLivenessTimer(this.clock, delayMs, () => {
+      this.timers.delete(timer);
+      run();
+    });
     this.timers.add(timer);
   }
 

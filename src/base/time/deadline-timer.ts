@@ -5,8 +5,8 @@ import type { Clock, Timer } from './clock.js';
  * call that ends in time, or an election that every heartbeat postpones, therefore needs no new timer.
  */
 export class DeadlineTimer {
-  private readonly clock: Clock;
-  private readonly onDue: (nowMs: number, lateMs: number) => void;
+  private readonly clock: Pick<Clock, 'nowMs' | 'setTimer'>;
+  private readonly onDue: (nowMs: number, dueMs: number) => void;
   private readonly options: { readonly unref: boolean };
   private timer: Timer | undefined;
   private armedForMs = Number.POSITIVE_INFINITY;
@@ -15,9 +15,9 @@ export class DeadlineTimer {
 
   /**
    * `onDue` may be called although nothing is due any more. It schedules the next call with `fireBy` or `fireAt`.
-   * `lateMs` is how much later than expected the timer has fired.
+   * `dueMs` is when the timer should have fired.
    */
-  constructor(clock: Clock, onDue: (nowMs: number, lateMs: number) => void, options = { unref: true }) {
+  constructor(clock: DeadlineTimer['clock'], onDue: (nowMs: number, dueMs: number) => void, options = { unref: true }) {
     this.clock = clock;
     this.options = options;
     this.onDue = onDue;
@@ -48,11 +48,14 @@ export class DeadlineTimer {
     this.armedForMs = Number.POSITIVE_INFINITY;
   }
 
+  protected expire(nowMs: number, dueMs: number): void {
+    this.onDue(nowMs, dueMs);
+  }
+
   private readonly fire = (): void => {
-    const nowMs = this.clock.nowMs();
     this.timer = undefined;
     this.armedForMs = Number.POSITIVE_INFINITY;
-    this.onDue(nowMs, nowMs - this.expectedMs);
+    this.expire(this.clock.nowMs(), this.expectedMs);
   };
 }
 

@@ -1,7 +1,6 @@
 import { deferred } from '../deferred.js';
 import { type AbortSource, offAbort, onAbort } from '../linked-signals.js';
-import { type Clock, LIVENESS_TIMER, type Timer } from './clock.js';
-import { STALL_MS } from './process-health.js';
+import type { Clock } from './clock.js';
 
 /** Resolves after `delayMs`, or immediately when `signal` is aborted. Does not keep the process alive. */
 export function pause(clock: Clock, delayMs: number, signal?: AbortSource): Promise<void> {
@@ -51,28 +50,3 @@ export async function waitAtMost(
 export async function pollUntil(clock: Clock, everyMs: number, isDone: () => boolean): Promise<void> {
   while (!isDone()) await new Promise<void>((resolve) => void clock.setTimer(everyMs, resolve));
 }
-
-/**
- * A timeout that tolerates stalls of this process. If the timer fires late, for example because of CPU starvation,
- * the awaited data may have arrived but be unread, so `onTimeout` is delayed briefly and can still be cancelled.
- * The timer does not keep the process alive.
- */
-export function stallTolerantTimer(
-  clock: Pick<Clock, 'nowMs' | 'setTimer'>,
-  delayMs: number,
-  onTimeout: () => void,
-): Timer {
-  const dueMs = clock.nowMs() + delayMs;
-  let timer = clock.setTimer(
-    delayMs,
-    () => {
-      if (clock.nowMs() - dueMs <= STALL_MS) onTimeout();
-      else timer = clock.setTimer(READ_GRACE_MS, onTimeout, { unref: true });
-    },
-    LIVENESS_TIMER,
-  );
-  return { cancel: () => timer.cancel() };
-}
-
-/** Time to read data that arrived during a stall. */
-export const READ_GRACE_MS = 5;

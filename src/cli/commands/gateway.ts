@@ -10,7 +10,7 @@ import {
   isLoopback,
   isRecord,
   parseAddress,
-  stallTolerantTimer,
+  setLivenessTimer,
   waitAtMost,
 } from '../../base/index.js';
 import type { ClusterClient } from '../../client/index.js';
@@ -128,7 +128,7 @@ function closeUnusedConnections(server: Server, drainSignal: AbortSignal): void 
   const closeUnused = (): void => {
     for (const socket of sockets) if (socket.bytesRead === 0) socket.destroy();
   };
-  drainSignal.addEventListener('abort', () => stallTolerantTimer(systemClock, FIRST_REQUEST_MS, closeUnused));
+  drainSignal.addEventListener('abort', () => setLivenessTimer(systemClock, FIRST_REQUEST_MS, closeUnused));
 }
 
 async function drain(server: Server, client: ClusterClient, timeoutMs: number): Promise<void> {

@@ -1,4 +1,4 @@
-import { type Clock, stallTolerantTimer } from '../../base/index.js';
+import { type Clock, setLivenessTimer } from '../../base/index.js';
 import type { Claims } from './claims.js';
 import type { Journal } from './journal.js';
 import type { WorkerLink } from './worker-link.js';
@@ -26,7 +26,7 @@ export class UnsentClaims {
     if (this.watched.has(link)) return;
     this.watched.add(link);
     const delayMs = Math.max(1, link.polls.timeLeftMs(this.clock.nowMs()));
-    stallTolerantTimer(this.clock, delayMs, () => this.check(link));
+    setLivenessTimer(this.clock, delayMs, () => this.check(link));
   }
 
   private check(link: WorkerLink): void {

@@ -120,7 +120,7 @@ export class GroupEngine implements ApplierHost {
     });
     parts.store.onSpaceLevel?.(() => this.wake());
     parts.store.onProgress?.(() => this.core.reportDiskProgress(clock.nowMs()));
-    this.timer = new DeadlineTimer(clock, (nowMs, lateMs) => this.onTimer(nowMs, lateMs), LIVENESS_TIMER);
+    this.timer = new DeadlineTimer(clock, (nowMs, dueMs) => this.onTimer(nowMs, nowMs - dueMs), LIVENESS_TIMER);
   }
 
   nowMs(): number {

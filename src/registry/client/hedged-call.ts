@@ -6,7 +6,7 @@ import {
   RpcError,
   type SocketAddress,
   sameAddress,
-  stallTolerantTimer,
+  setLivenessTimer,
   type Timer,
 } from '../../base/index.js';
 import type { CallOptions, Carrier, ChannelPool, MethodRef } from '../../rpc/index.js';
@@ -107,7 +107,7 @@ export class HedgedCall {
     const { hedgeMs, onWaiting } = this.request;
     const dueMs = clock.nowMs() + hedgeMs;
     // After a stall of this process, the answer may be waiting in its socket.
-    this.timer = stallTolerantTimer(clock, hedgeMs, () => {
+    this.timer = setLivenessTimer(clock, hedgeMs, () => {
       const lagMs = clock.nowMs() - dueMs;
       // The director is not at fault: the request may not even have left this process, and a handshake would slow it more.
       const isLate = lagMs > hedgeMs / 2;

@@ -1,4 +1,4 @@
-import { type Clock, Listeners, stallTolerantTimer, type Timer } from '../../base/index.js';
+import { type Clock, Listeners, setLivenessTimer, type Timer } from '../../base/index.js';
 import type { LeadershipView, ReplicatedGroup } from '../../raft/index.js';
 
 export interface LeaderContactDependencies {
@@ -48,7 +48,7 @@ export class LeaderContact {
       this.timer = undefined;
       this.isLost = false;
     } else if (!this.isLost) {
-      this.timer ??= stallTolerantTimer(this.clock, this.graceMs, () => this.onGraceOver());
+      this.timer ??= setLivenessTimer(this.clock, this.graceMs, () => this.onGraceOver());
     }
   }
 

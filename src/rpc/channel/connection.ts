@@ -2,16 +2,14 @@ import {
   abortError,
   CLOSE_CODES,
   certifies,
-  DeadlineTimer,
   formatAddress,
   LIMITS,
   LimitLog,
+  LivenessTimer,
   operationErrorFrom,
-  READ_GRACE_MS,
   RpcError,
   type Settle,
   type SocketAddress,
-  STALL_MS,
   type Timer,
 } from '../../base/index.js';
 import { queueMicrotask } from '../../system/index.js';
@@ -97,12 +95,8 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   private hasReleasedStreams = false;
   /** Whether a call has had to wait for the server's hello. */
   private hasWaitingCalls = false;
-  /** When this process last resumed after a stall. */
-  private stallEndedMs = Number.NEGATIVE_INFINITY;
-  /** The deadline that was postponed then. */
-  private postponedMs = Number.NEGATIVE_INFINITY;
   private readonly owner: ConnectionOwner;
-  private readonly deadlines: DeadlineTimer;
+  private readonly deadlines: LivenessTimer;
   private readonly timestamps: TimestampClock;
   private readonly withdrawn = new WithdrawnIds();
   private readonly freeId = (id: number): void => void this.calls.remove(id);
@@ -117,7 +111,8 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     this.probes = new DelayProbes(options.clock);
     this.timestamps = new TimestampClock(options.clock);
     this.readMs = options.clock.nowMs();
-    this.deadlines = new DeadlineTimer(options.clock, (nowMs) => this.expire(nowMs));
+    // Not `LIVENESS_TIMER`: a call must fail as soon as a test's fake time has passed its deadline.
+    this.deadlines = new LivenessTimer(options.clock, (nowMs) => this.expire(nowMs), { unref: true });
   }
 
   /**
@@ -125,7 +120,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
    * process, packets may be waiting unread, so the time of resumption counts instead.
    */
   get heardMs(): number {
-    return Math.max(this.connection?.heardMs ?? this.readMs, this.stallEndedMs);
+    return Math.max(this.connection?.heardMs ?? this.readMs, this.deadlines.resumedMs);
   }
 
   /** Whether a new call could be lost, because the peer may have ended the connection at its idle timeout. */
@@ -554,14 +549,6 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   }
 
   private expire(nowMs: number): void {
-    const { earliestMs } = this.calls;
-    if (nowMs - earliestMs > STALL_MS && earliestMs !== this.postponedMs) {
-      // This process has stalled. Replies that arrived in time may be waiting in the socket, so they are read first.
-      this.stallEndedMs = nowMs;
-      this.postponedMs = earliestMs;
-      this.deadlines.fireAt(nowMs + READ_GRACE_MS, nowMs);
-      return;
-    }
     this.calls.expire(nowMs, (call, id) => {
       const maybeExecuted = call.withdraw();
       call.fail(RpcError.of('DEADLINE', `no answer from ${this.name} in time`, { maybeExecuted }));

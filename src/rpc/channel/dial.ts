@@ -3,7 +3,7 @@ import {
   processHealth,
   type SocketAddress,
   STALL_MS,
-  stallTolerantTimer,
+  setLivenessTimer,
   type Timer,
 } from '../../base/index.js';
 import type { Connection, ConnectTarget } from '../../transport/index.js';
@@ -68,7 +68,7 @@ export class Dial {
     }
     const intervalMs = OVERDUE_MS / 2;
     this.pauseTimerDueMs = clock.nowMs() + intervalMs;
-    this.pauseTimer = stallTolerantTimer(clock, intervalMs, () => this.watchForPauses(clock));
+    this.pauseTimer = setLivenessTimer(clock, intervalMs, () => this.watchForPauses(clock));
   }
 }
 

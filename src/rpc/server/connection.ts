@@ -5,7 +5,7 @@ import {
   LIMITS,
   processHealth,
   RpcError,
-  stallTolerantTimer,
+  setLivenessTimer,
   type Timer,
 } from '../../base/index.js';
 import {
@@ -72,7 +72,7 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
     this.heartbeats = new Heartbeats(server.clock, () => this.sendEmpty(FRAME.HEARTBEAT));
     this.probes = new DelayProbes(server.clock);
     const helloTimeoutMs = processHealth(server.clock).scale(server.limits.helloTimeoutMs);
-    this.helloTimer = stallTolerantTimer(server.clock.forHandshakes?.() ?? server.clock, helloTimeoutMs, () =>
+    this.helloTimer = setLivenessTimer(server.clock.forHandshakes?.() ?? server.clock, helloTimeoutMs, () =>
       connection.close(CLOSE_CODES.PROTOCOL_VIOLATION, 'timed out waiting for the hello'),
     );
   }

@@ -1,4 +1,4 @@
-import { CLOSE_CODES, isPromise, LIMITS, RpcError, stallTolerantTimer, type Timer } from '../../base/index.js';
+import { CLOSE_CODES, isPromise, LIMITS, RpcError, setLivenessTimer, type Timer } from '../../base/index.js';
 import {
   SILENT_STREAM_HANDLER,
   type Stream,
@@ -415,7 +415,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
         this.rejectInput(overloaded('its message waited too long to be sent', limits.retryAfterMs));
       } else this.reject('its message did not arrive in time');
     };
-    this.timer = stallTolerantTimer(clock, LIMITS.messageStallMsMax, check);
+    this.timer = setLivenessTimer(clock, LIMITS.messageStallMsMax, check);
   }
 
   /**

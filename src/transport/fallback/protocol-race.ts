@@ -6,8 +6,8 @@ import {
   processHealth,
   SLOW_TCP_PEER,
   type SocketAddress,
+  setLivenessTimer,
   showsSlowPeer,
-  stallTolerantTimer,
   type Timer,
 } from '../../base/index.js';
 import { queueMicrotask } from '../../system/index.js';
@@ -319,7 +319,7 @@ export class ProtocolRace implements Connection {
 
   /** Schedules the next step towards TCP, which is skipped if QUIC has responded by then. */
   private after(delayMs: number, step: () => void): void {
-    this.timer = stallTolerantTimer(this.context.clock, delayMs, () => {
+    this.timer = setLivenessTimer(this.context.clock, delayMs, () => {
       if (!this.yieldsToQuic()) step();
     });
   }

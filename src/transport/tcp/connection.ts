@@ -7,7 +7,7 @@ import {
   messageOf,
   type PeerIdentity,
   type SocketAddress,
-  stallTolerantTimer,
+  setLivenessTimer,
   type Timer,
 } from '../../base/index.js';
 import { queueMicrotask } from '../../system/index.js';
@@ -229,7 +229,7 @@ export class TcpConnection implements Connection, TcpLinkOwner, TcpStreamCarrier
       this.closeWith(reason);
       return;
     }
-    this.closing ??= { reason, timer: stallTolerantTimer(this.host.clock, CLOSING_MS, () => this.closeWith(reason)) };
+    this.closing ??= { reason, timer: setLivenessTimer(this.host.clock, CLOSING_MS, () => this.closeWith(reason)) };
     this.streams.drainReceived(link);
   }
 

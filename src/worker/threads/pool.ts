@@ -7,7 +7,7 @@ import {
   formatDuration,
   type Logger,
   messageOrCause,
-  stallTolerantTimer,
+  setLivenessTimer,
   type Timer,
   waitAtMost,
 } from '../../base/index.js';
@@ -242,7 +242,7 @@ export class Pool implements RunnerHost, CallPool {
   private async addReplacement(): Promise<void> {
     const { module, kind } = this.settings;
     const subject = `no ${kind} can load ${basename(module)}`;
-    const overdue = stallTolerantTimer(this.clock, this.loadMsMax, () => {
+    const overdue = setLivenessTimer(this.clock, this.loadMsMax, () => {
       const failure = `${subject} within ${formatDuration(this.loadMsMax)}`;
       this.recordFailure(new Error(failure), failure);
     });

@@ -6,7 +6,7 @@ import {
   isError,
   type Logger,
   messageOrCause,
-  stallTolerantTimer,
+  setLivenessTimer,
   type Timer,
 } from '../../base/index.js';
 import {
@@ -272,14 +272,14 @@ export class PooledCall implements RunningCall, TimedCall {
       return;
     }
     running.channel.abort(CALL_ID, reason);
-    this.grace = stallTolerantTimer(pool.clock, pool.settings.graceMs, () => void this.onOverdue(running.runner));
+    this.grace = setLivenessTimer(pool.clock, pool.settings.graceMs, () => void this.onOverdue(running.runner));
   };
 
   /** Replaces the runner as soon as it can be interrupted, or else after a longer grace period. */
   private async onOverdue(runner: Runner): Promise<void> {
     const { clock, logger, settings } = this.pool;
     const addonGraceMs = Math.max(settings.graceMs * (ADDON_GRACE_FACTOR - 1), ADDON_GRACE_MIN_MS);
-    const lastResort = stallTolerantTimer(clock, addonGraceMs, () => {
+    const lastResort = setLivenessTimer(clock, addonGraceMs, () => {
       const { method } = this;
       logger.warn({ method }, 'a thread with a native addon cannot be interrupted safely: use inProcesses');
       this.replace(runner);
@@ -296,7 +296,7 @@ export class PooledCall implements RunningCall, TimedCall {
     const { graceMs, kind } = pool.settings;
     this.grace?.cancel();
     if ([...runner.calls.values()].some(({ isAwaited }) => isAwaited)) {
-      this.grace = stallTolerantTimer(pool.clock, RECHECK_MS, () => this.replace(runner));
+      this.grace = setLivenessTimer(pool.clock, RECHECK_MS, () => this.replace(runner));
       return;
     }
     const advice = 'check context.signal in the handler';

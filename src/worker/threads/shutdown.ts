@@ -1,4 +1,4 @@
-import { type Clock, deferred, errorFields, type Logger, stallTolerantTimer, type Timer } from '../../base/index.js';
+import { type Clock, deferred, errorFields, type Logger, setLivenessTimer, type Timer } from '../../base/index.js';
 import type { Death } from './death.js';
 import type { PoolSettings } from './in-threads.js';
 import type { ShutdownStep } from './messages.js';
@@ -72,7 +72,7 @@ export class Shutdown {
   private limit(timeoutMs: number, warning: string, onTimeout: () => void): void {
     const { clock, logger, settings } = this.host;
     this.timer?.cancel();
-    this.timer = stallTolerantTimer(clock, timeoutMs, () => {
+    this.timer = setLivenessTimer(clock, timeoutMs, () => {
       logger.warn({ module: settings.module, timeoutMs }, warning);
       onTimeout();
     });
