@@ -27,8 +27,8 @@ export async function bundle(root, dependencies) {
   const options = {
     external: (id) => id.startsWith('node:') || external.some((name) => id === name || id.startsWith(`${name}/`)),
     plugins: [koffiLoader(root), protobufjs, bundledPackages, readSourceMaps, compact],
-    // Importing a folder's index must not load the modules whose exports are unused.
-    treeshake: { moduleSideEffects: (id) => !id.startsWith(join(root, 'dist')) },
+    // Importing a folder's index must not load the modules whose exports are unused, or the queue that `base` re-exports.
+    treeshake: { moduleSideEffects: (id) => !id.startsWith(join(root, 'dist')) && id !== 'denque' },
     onwarn: (warning) => {
       throw new Error(warning.message);
     },

@@ -1,9 +1,9 @@
-import { FixedQueue } from './fixed-queue.js';
+import Denque from 'denque';
 
 /** One FIFO queue per key, such as a user. Keys are served round-robin, so that none waits for the backlog of another. */
 export class FairQueue<Item> {
   /** The first key is next. No queue is empty. */
-  private readonly queues = new Map<string, FixedQueue<Item>>();
+  private readonly queues = new Map<string, Denque<Item>>();
 
   get isEmpty(): boolean {
     return this.queues.size === 0;
@@ -19,7 +19,7 @@ export class FairQueue<Item> {
   }
 
   push(key: string, item: Item): void {
-    const queue = this.queues.get(key) ?? new FixedQueue<Item>();
+    const queue = this.queues.get(key) ?? new Denque<Item>();
     this.queues.set(key, queue);
     queue.push(item);
   }
@@ -30,9 +30,9 @@ export class FairQueue<Item> {
    */
   serve(key: string, take: (item: Item) => boolean, keepsPosition?: () => boolean): void {
     const queue = this.queues.get(key);
-    if (queue === undefined || !take(queue.peek() as Item)) return;
+    if (queue === undefined || !take(queue.peekFront() as Item)) return;
     do queue.shift();
-    while (queue.length > 0 && take(queue.peek() as Item));
+    while (queue.length > 0 && take(queue.peekFront() as Item));
     if (queue.length > 0 && keepsPosition?.() === true) return;
     this.queues.delete(key);
     if (queue.length > 0) this.queues.set(key, queue);

@@ -1,3 +1,4 @@
+export { default as Denque } from 'denque';
 export {
   canReach,
   formatAddress,
@@ -74,7 +75,6 @@ export { withoutStackTraces } from './errors/without-stack.js';
 export { escapeLines, escapeText } from './escape-text.js';
 export { FairQueue } from './fair-queue.js';
 export { displacedBy, FairTable, roundRobin } from './fair-table.js';
-export { FixedQueue } from './fixed-queue.js';
 export { forEachConcurrently } from './for-each-concurrently.js';
 export { formatDuration } from './format-duration.js';
 export { guardedLogger } from './guarded-logger.js';

@@ -1,10 +1,10 @@
-import { FixedQueue } from './fixed-queue.js';
+import Denque from 'denque';
 
 /** One semaphore per key, such as a user. Waiters are served in order. */
 export class KeyedSemaphore {
   private readonly concurrency: number;
   /** For each key that holds a slot: the number of slots held, and the waiters. */
-  private readonly holders = new Map<string, { slots: number; readonly waiting: FixedQueue<() => void> }>();
+  private readonly holders = new Map<string, { slots: number; readonly waiting: Denque<() => void> }>();
 
   constructor(concurrency = 1) {
     this.concurrency = concurrency;
@@ -13,7 +13,7 @@ export class KeyedSemaphore {
   /** Acquires one of the key's slots if one is free. */
   tryAcquire(key: string): boolean {
     const known = this.holders.get(key);
-    if (known === undefined) this.holders.set(key, { slots: 1, waiting: new FixedQueue() });
+    if (known === undefined) this.holders.set(key, { slots: 1, waiting: new Denque() });
     else if (known.slots < this.concurrency) known.slots += 1;
     else return false;
     return true;

@@ -1,4 +1,4 @@
-import { FixedQueue } from '../fixed-queue.js';
+import Denque from 'denque';
 import type { Clock } from './clock.js';
 import { type LoopBudget, loopBudget, type SlicedWork } from './loop-budget.js';
 
@@ -12,7 +12,7 @@ export abstract class SlicedQueue {
   protected spentMs = 0;
   private readonly budget: LoopBudget;
   private readonly kind: SlicedWork;
-  private readonly waiting = new FixedQueue<() => void>();
+  private readonly waiting = new Denque<() => void>();
   private isScheduled = false;
 
   constructor(clock: Clock, kind: SlicedWork) {

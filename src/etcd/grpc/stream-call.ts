@@ -1,4 +1,4 @@
-import { FixedQueue } from '../../base/index.js';
+import { Denque } from '../../base/index.js';
 import { sleep } from '../../system/index.js';
 import { encodeHeaders } from '../http2/header-encoder.js';
 import type { Http2StreamReader, ServerStream } from '../http2/stream.js';
@@ -27,7 +27,7 @@ export class StreamCall<User> implements Http2StreamReader, MessageStream<Schema
   private readonly ending = new AbortController();
   private readonly assembler: MessageAssembler;
   private readonly memory: RequestLimits['memory'];
-  private readonly waiting = new FixedQueue<Buffer>();
+  private readonly waiting = new Denque<Buffer>();
   private hasClientEnded = false;
   private hasStarted = false;
   private wake: () => void = () => undefined;

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { FixedQueue } from '../../base/index.js';
+import { Denque } from '../../base/index.js';
 import { etcdError } from '../errors.js';
 import { CANCELLED, type GrpcError } from '../grpc/status.js';
 import { encodeHeaders } from '../http2/header-encoder.js';
@@ -88,7 +88,7 @@ export class Http2Exchange implements HttpExchange {
   private readonly bodyBytesMax: number;
   private readonly onReceived: () => void;
   private readonly gone = new AbortController();
-  private readonly parts = new FixedQueue<Buffer>();
+  private readonly parts = new Denque<Buffer>();
   private unreadBytes = 0;
   private failure: GrpcError | undefined;
   private wake: () => void = () => undefined;

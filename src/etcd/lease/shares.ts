@@ -1,4 +1,4 @@
-import { type Clock, FixedQueue, Quota } from '../../base/index.js';
+import { type Clock, Denque, Quota } from '../../base/index.js';
 import type { MetadataStore } from '../../metadata/index.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
 
@@ -11,7 +11,7 @@ type Leases = Pick<MetadataStore['machine'], 'isBelowLeaseQuota' | 'leaseExpiryM
 export class LeaseShares {
   private readonly leases: Leases;
   private readonly clock: Clock;
-  private readonly granted = new FixedQueue<GrantedLease>();
+  private readonly granted = new Denque<GrantedLease>();
   private readonly held = new Quota(Number.POSITIVE_INFINITY);
   private readonly pending = new Quota(Number.POSITIVE_INFINITY);
 

@@ -1,4 +1,4 @@
-import { type Deadline, DeadlineHeap, FixedQueue } from '../../base/index.js';
+import { type Deadline, DeadlineHeap, Denque } from '../../base/index.js';
 import { LentSlots } from './lent-slots.js';
 
 /**
@@ -21,7 +21,7 @@ export class ReadyJobs<Job> {
   add(job: Job, order: number, { filter, priority, key, submitter, isSerial, depth }: Ordering): Position<Job> {
     let lane = this.lanes.find((each) => each.filter === filter && each.priority === priority && each.depth === depth);
     if (lane === undefined) {
-      lane = { filter, priority, depth, size: 0, startsLeft: 0, buckets: new Map(), ring: new FixedQueue() };
+      lane = { filter, priority, depth, size: 0, startsLeft: 0, buckets: new Map(), ring: new Denque() };
       this.lanes = [...this.lanes, lane].sort((a, b) => a.priority - b.priority);
     }
     const name = key === undefined ? submitter : ` ${key}`;
@@ -150,7 +150,7 @@ export interface Lane<Job> {
   startsLeft: number;
   readonly buckets: Map<string, Bucket<Job>>;
   /** The buckets that are not parked. It may contain empty ones. */
-  readonly ring: FixedQueue<Bucket<Job>>;
+  readonly ring: Denque<Bucket<Job>>;
 }
 
 export interface Position<Job> {

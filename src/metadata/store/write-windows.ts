@@ -1,4 +1,4 @@
-import { type Clock, FixedQueue, RpcError, type Timer } from '../../base/index.js';
+import { type Clock, Denque, RpcError, type Timer } from '../../base/index.js';
 import type { CommandSettle, ProposeOptions } from '../../raft/index.js';
 
 export type WriteOptions = ProposeOptions & { readonly timeoutMs: number };
@@ -43,7 +43,7 @@ class WriteWindow {
   private readonly clock: Clock;
   private readonly bytesMax: number;
   private readonly onIdle: () => void;
-  private readonly waiting = new FixedQueue<WaitingWrite>();
+  private readonly waiting = new Denque<WaitingWrite>();
   private proposedBytes = 0;
   /** Includes writes that have timed out, which stay in memory until they reach the front. */
   private waitingBytes = 0;

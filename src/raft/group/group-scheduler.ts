@@ -1,4 +1,4 @@
-import { type Clock, FixedQueue, type LoopBudget, loopBudget } from '../../base/index.js';
+import { type Clock, Denque, type LoopBudget, loopBudget } from '../../base/index.js';
 import { deferringWith } from '../../system/index.js';
 
 /**
@@ -13,8 +13,8 @@ export class GroupScheduler {
   private readonly budget: LoopBudget;
   private readonly defer: (run: () => void) => void;
   private readonly afterSlice: () => void;
-  private readonly urgent = new FixedQueue<() => void>();
-  private readonly others = new FixedQueue<() => void>();
+  private readonly urgent = new Denque<() => void>();
+  private readonly others = new Denque<() => void>();
   private isDeferred = false;
   private isRunning = false;
 

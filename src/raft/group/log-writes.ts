@@ -1,4 +1,4 @@
-import { FixedQueue, type FlotillaError } from '../../base/index.js';
+import { Denque, type FlotillaError } from '../../base/index.js';
 import type { AfterPersist, Persist } from '../core/effects.js';
 import type { MessageAfterPersist } from '../core/message.js';
 import type { HardState, LogIndex } from '../log-entry.js';
@@ -20,7 +20,7 @@ export class LogWrites {
   private readonly store: LogStore;
   /** Sends a message that no longer has to wait. */
   private readonly release: (message: MessageAfterPersist) => void;
-  private readonly waiting = new FixedQueue<AfterPersist>();
+  private readonly waiting = new Denque<AfterPersist>();
   /** Writes that are collected for the store, with `memFirst` and the flush policy `batch`. */
   private unflushed: Persist[] = [];
   private unflushedEntries = 0;
@@ -93,7 +93,11 @@ export class LogWrites {
     if (counted <= this.acknowledged) return false;
     this.acknowledged = counted;
     this.host.core.persisted(counted, nowMs);
-    for (let next = this.waiting.peek(); next !== undefined && next.sequence <= counted; next = this.waiting.peek()) {
+    for (
+      let next = this.waiting.peekFront();
+      next !== undefined && next.sequence <= counted;
+      next = this.waiting.peekFront()
+    ) {
       this.waiting.shift();
       this.releaseAll(next);
     }

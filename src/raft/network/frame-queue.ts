@@ -1,4 +1,4 @@
-import { FixedQueue, type RpcError, type Settle, type Timer } from '../../base/index.js';
+import { Denque, type RpcError, type Settle, type Timer } from '../../base/index.js';
 import type { LargeFrames } from './large-batch.js';
 import type { PartPacer } from './part-pacer.js';
 
@@ -10,8 +10,8 @@ type Result = IteratorResult<Uint8Array>;
  * PartPacer} allows. A frame is valid until the next one is taken.
  */
 export class FrameQueue implements AsyncIterableIterator<Uint8Array> {
-  private readonly frames = new FixedQueue<QueuedFrames>();
-  private readonly large = new FixedQueue<QueuedFrames>();
+  private readonly frames = new Denque<QueuedFrames>();
+  private readonly large = new Denque<QueuedFrames>();
   private pushed = 0;
   private isLargeNext = false;
   private readonly count: (bytes: number) => void;
@@ -97,7 +97,7 @@ export class FrameQueue implements AsyncIterableIterator<Uint8Array> {
     return this;
   }
 
-  private add(queue: FixedQueue<QueuedFrames>, waiting: QueuedFrames): void {
+  private add(queue: Denque<QueuedFrames>, waiting: QueuedFrames): void {
     if (this.ended) {
       waiting.onLeft?.();
       return;
@@ -131,7 +131,7 @@ export class FrameQueue implements AsyncIterableIterator<Uint8Array> {
     return undefined;
   }
 
-  private shiftFrom(queue: FixedQueue<QueuedFrames>): QueuedFrames | undefined {
+  private shiftFrom(queue: Denque<QueuedFrames>): QueuedFrames | undefined {
     const next = queue.shift();
     if (next === undefined) return undefined;
     this.count(-next.bytes);
@@ -142,7 +142,7 @@ export class FrameQueue implements AsyncIterableIterator<Uint8Array> {
 
   /** A frame of a large batch never overtakes another, so that the messages of a group stay in order. */
   private takesLarge(): boolean {
-    const [frame, large] = [this.frames.peek(), this.large.peek()];
+    const [frame, large] = [this.frames.peekFront(), this.large.peekFront()];
     if (frame === undefined || large === undefined) return frame === undefined;
     this.isLargeNext = !this.isLargeNext;
     return this.isLargeNext && large.number < frame.number;

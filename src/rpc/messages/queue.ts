@@ -1,4 +1,4 @@
-import { type AbortSource, abortError, FixedQueue, operationError, type RpcError } from '../../base/index.js';
+import { type AbortSource, abortError, Denque, operationError, type RpcError } from '../../base/index.js';
 import type { ReceiveWindow } from './flow/receive-window.js';
 import { BACKLOG_BYTES, BACKLOG_MESSAGES } from './flow/receive-windows.js';
 
@@ -14,8 +14,8 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
   onFirstRead: (() => void) | undefined;
   private readonly onAbandoned: () => void;
   private readonly onFreed: (bytes: number) => void;
-  private readonly values = new FixedQueue<unknown>();
-  private readonly sizes = new FixedQueue<number>();
+  private readonly values = new Denque<unknown>();
+  private readonly sizes = new Denque<number>();
   private waitingBytes = 0;
   /** The size of the last message yielded. The consumer is assumed to hold it until it requests the next one. */
   private lastBytes = 0;

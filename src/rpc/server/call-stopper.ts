@@ -1,4 +1,4 @@
-import { type Clock, FixedQueue, type RpcError } from '../../base/index.js';
+import { type Clock, Denque, type RpcError } from '../../base/index.js';
 
 /**
  * Stops the calls of closed connections. One client can leave thousands behind, and stopping one takes 0.1 ms including
@@ -6,7 +6,7 @@ import { type Clock, FixedQueue, type RpcError } from '../../base/index.js';
  */
 export class CallStopper {
   private readonly clock: Clock;
-  private readonly waiting = new FixedQueue<StoppedCalls>();
+  private readonly waiting = new Denque<StoppedCalls>();
   /** How many more calls may be stopped in this event-loop iteration. */
   private left = CALLS_PER_ITERATION;
   private isScheduled = false;
@@ -21,7 +21,7 @@ export class CallStopper {
   }
 
   private proceed(): void {
-    for (let next = this.waiting.peek(); next !== undefined; next = this.waiting.peek()) {
+    for (let next = this.waiting.peekFront(); next !== undefined; next = this.waiting.peekFront()) {
       while (next.at < next.calls.length) {
         if (this.left === 0) return;
         this.left -= 1;

@@ -1,4 +1,4 @@
-import { CLOSE_CODES, type Clock, FixedQueue, LIMITS } from '../../base/index.js';
+import { CLOSE_CODES, type Clock, Denque, LIMITS } from '../../base/index.js';
 import { BaseStream, firstStreamIds, isOwnStream, type StreamKind, streamKind } from '../base-stream.js';
 import { UNSENT_LIMIT_MESSAGE } from '../close-reasons.js';
 import { SILENT_STREAM_HANDLER, type Stream, type StreamHandler, type TrafficClass } from '../connection.js';
@@ -224,7 +224,7 @@ class MemoryStream extends BaseStream {
   /** How many bytes the peer's window for this stream still accepts. */
   creditBytes: number;
   /** Data that has arrived while the stream was paused. The stream window limits it. */
-  private readonly unread = new FixedQueue<{ readonly data: Buffer; readonly fin: boolean }>();
+  private readonly unread = new Denque<{ readonly data: Buffer; readonly fin: boolean }>();
   private readonly set: MemoryStreamSet;
 
   constructor(set: MemoryStreamSet, id: number, trafficClass: TrafficClass, handler: StreamHandler) {

@@ -1,4 +1,4 @@
-import { FixedQueue } from '../../../base/index.js';
+import { Denque } from '../../../base/index.js';
 import type { LeaderView } from '../../backend.js';
 
 export interface OrderedWrite {
@@ -15,7 +15,7 @@ export interface OrderedWrite {
  */
 export class WriteOrder<Write extends OrderedWrite> {
   private readonly backend: LeaderView;
-  private readonly unsent = new FixedQueue<Write>();
+  private readonly unsent = new Denque<Write>();
   /** The writes to retry. Once they are sorted, the oldest is last. */
   private readonly failed: Write[] = [];
   private isSorted = true;
@@ -56,7 +56,7 @@ export class WriteOrder<Write extends OrderedWrite> {
     if (!this.isSorted) failed.sort((a, b) => b.position - a.position);
     this.isSorted = true;
     this.dropEnded();
-    return failed.at(-1) ?? unsent.peek();
+    return failed.at(-1) ?? unsent.peekFront();
   }
 
   /** Removes the write that {@link peek} has returned. */
@@ -77,6 +77,6 @@ export class WriteOrder<Write extends OrderedWrite> {
 
   private dropEnded(): void {
     while (this.failed.at(-1)?.ended) this.failed.pop();
-    while (this.unsent.peek()?.ended) this.unsent.shift();
+    while (this.unsent.peekFront()?.ended) this.unsent.shift();
   }
 }

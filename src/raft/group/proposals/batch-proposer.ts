@@ -1,4 +1,4 @@
-import { FixedQueue, RpcError } from '../../../base/index.js';
+import { Denque, RpcError } from '../../../base/index.js';
 import type { ProposalRejection } from '../../core/proposal.js';
 import type { LogEntry, LogIndex } from '../../log-entry.js';
 import { SPACE_LEVEL } from '../../log-store.js';
@@ -27,7 +27,7 @@ export class BatchProposer {
   /** The next batch, which the core has rejected because too many bytes are uncommitted. */
   private held: PendingBatch | undefined;
   /** Batches that this member has proposed in the current term, by ascending index. */
-  private readonly inFlight = new FixedQueue<PendingBatch>();
+  private readonly inFlight = new Denque<PendingBatch>();
   /** Batches that it has proposed in earlier terms. */
   private orphans: PendingBatch[] = [];
   /** The number of commands in `inFlight` and `orphans`. */
@@ -114,7 +114,11 @@ export class BatchProposer {
    */
   shiftBatch({ index, term }: LogEntry): PendingBatch | undefined {
     let found: PendingBatch | undefined;
-    for (let next = this.inFlight.peek(); next !== undefined && next.index <= index; next = this.inFlight.peek()) {
+    for (
+      let next = this.inFlight.peekFront();
+      next !== undefined && next.index <= index;
+      next = this.inFlight.peekFront()
+    ) {
       this.inFlight.shift();
       found = this.settleAt(next, index, term) ?? found;
     }
@@ -155,7 +159,11 @@ export class BatchProposer {
       'PROPOSAL_UNKNOWN',
       'a snapshot has replaced the log entry before this director applied it',
     );
-    for (let next = this.inFlight.peek(); next !== undefined && next.index <= index; next = this.inFlight.peek()) {
+    for (
+      let next = this.inFlight.peekFront();
+      next !== undefined && next.index <= index;
+      next = this.inFlight.peekFront()
+    ) {
       this.inFlight.shift();
       this.reject(next, error);
     }

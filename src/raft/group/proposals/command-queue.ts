@@ -1,4 +1,4 @@
-import { FixedQueue, type RpcError } from '../../../base/index.js';
+import { Denque, type RpcError } from '../../../base/index.js';
 import type { CommandPriority } from '../../replicated-group.js';
 import type { BatchOptions } from '../options.js';
 import { PendingBatch, type PendingCommand } from './pending-batch.js';
@@ -14,9 +14,9 @@ export class CommandQueue {
   bytes = 0;
   /** The number of commands. Each command of a list counts. */
   length = 0;
-  private readonly urgent = new FixedQueue<PendingCommand>();
-  private readonly high = new FixedQueue<PendingCommand>();
-  private readonly normal = new FixedQueue<PendingCommand>();
+  private readonly urgent = new Denque<PendingCommand>();
+  private readonly high = new Denque<PendingCommand>();
+  private readonly normal = new Denque<PendingCommand>();
 
   add(command: PendingCommand, priority: CommandPriority = 'normal'): void {
     this.bytes += costOf(command);
@@ -37,7 +37,7 @@ export class CommandQueue {
 
   /** The time at which the oldest command will have waited for `waitMs`. */
   dueMs(waitMs: number): number {
-    return (this.normal.peek()?.sinceMs ?? Number.POSITIVE_INFINITY) + waitMs;
+    return (this.normal.peekFront()?.sinceMs ?? Number.POSITIVE_INFINITY) + waitMs;
   }
 
   /** Removes as many commands as fit into one entry. Returns `undefined` when the queue is empty. */
@@ -48,7 +48,7 @@ export class CommandQueue {
     let count = 0;
     for (;;) {
       const queue = this.front();
-      const next = queue.peek();
+      const next = queue.peekFront();
       if (next === undefined) break;
       const { listed = 1 } = next;
       // The commands of a list stay together, even when the list alone exceeds the limits.
@@ -80,16 +80,16 @@ export class CommandQueue {
   }
 
   /** The queue to take from next. */
-  private front(): FixedQueue<PendingCommand> {
+  private front(): Denque<PendingCommand> {
     if (this.urgent.length > 0) return this.urgent;
     return this.high.length > 0 ? this.high : this.normal;
   }
 
-  private queues(): readonly FixedQueue<PendingCommand>[] {
+  private queues(): readonly Denque<PendingCommand>[] {
     return [this.urgent, this.high, this.normal];
   }
 
-  private sweep(queue: FixedQueue<PendingCommand>, nowMs: number, error: RpcError): number {
+  private sweep(queue: Denque<PendingCommand>, nowMs: number, error: RpcError): number {
     const due: PendingCommand[] = [];
     rotate(queue, (command) => {
       const isDue = command.deadlineMs <= nowMs;
@@ -113,7 +113,7 @@ export class CommandQueue {
 }
 
 /** Removes the items for which `keeps` returns false. The others keep their order. */
-function rotate<T>(queue: FixedQueue<T>, keeps: (item: T) => boolean): void {
+function rotate<T>(queue: Denque<T>, keeps: (item: T) => boolean): void {
   for (let left = queue.length; left > 0; left -= 1) {
     const item = queue.shift();
     if (item !== undefined && keeps(item)) queue.push(item);

@@ -1,4 +1,4 @@
-import { deferred, FixedQueue, RpcError } from '../../../base/index.js';
+import { Denque, deferred, RpcError } from '../../../base/index.js';
 import type { OutgoingMessage, SendQueue } from './send-queue.js';
 
 /**
@@ -9,7 +9,7 @@ export class Outbox {
   /** Resolves when all messages have been written or dropped. */
   readonly written = deferred<void>();
   private readonly stream: OutboxStream;
-  private readonly entries = new FixedQueue<OutboxEntry>();
+  private readonly entries = new Denque<OutboxEntry>();
   /** Set while the oldest message is in a send queue. */
   private queue: SendQueue | undefined;
   private isScheduled = false;
@@ -24,7 +24,7 @@ export class Outbox {
 
   /** The size of the message that waits for nothing but its turn. */
   get queuedBytes(): number {
-    return this.queue === undefined ? 0 : (this.entries.peek()?.message.sizeBytes ?? 0);
+    return this.queue === undefined ? 0 : (this.entries.peekFront()?.message.sizeBytes ?? 0);
   }
 
   push(entry: OutboxEntry): void {
@@ -45,7 +45,7 @@ export class Outbox {
 
   /** Drops all messages. */
   close(): void {
-    const oldest = this.entries.peek();
+    const oldest = this.entries.peekFront();
     if (oldest !== undefined) {
       this.queue?.remove(oldest.message);
       this.queue?.onAbandoned(oldest.message);
@@ -57,7 +57,7 @@ export class Outbox {
 
   private advance(): void {
     while (this.queue === undefined && this.stream.isWritable()) {
-      const message = this.entries.peek()?.message;
+      const message = this.entries.peekFront()?.message;
       if (message === undefined) return;
       const queue = this.stream.sendQueue();
       if (queue.admits(message)) this.writeOldest(queue);

@@ -1,7 +1,7 @@
 import {
   assert,
   type Clock,
-  FixedQueue,
+  Denque,
   FlotillaError,
   LIMITS,
   Listeners,
@@ -74,7 +74,7 @@ export class DiskLogStore implements LogStore {
   private readonly recycled: RecycledSegments;
   private readonly spare: SpareSegment;
   private readonly sealTimer: SealTimer;
-  private readonly queue = new FixedQueue<QueuedAppend>();
+  private readonly queue = new Denque<QueuedAppend>();
   private readonly spaceListeners = new Listeners();
   private readonly progressListeners = new Listeners();
   private catalog: SegmentCatalog | undefined;
@@ -227,7 +227,7 @@ export class DiskLogStore implements LogStore {
     if (writer === undefined || failure !== undefined || this.isRolling) return;
     this.encodeQueued(writer);
     if (this.chunk !== undefined) return;
-    const next = this.queue.peek();
+    const next = this.queue.peekFront();
     if (this.pendingCallbacks.length > 0) this.flush(writer);
     else if (next !== undefined) void this.rollFor(next.batch);
     else this.onIdle?.();
@@ -235,7 +235,7 @@ export class DiskLogStore implements LogStore {
 
   private encodeQueued(writer: LogWriter): void {
     for (;;) {
-      const next = this.queue.peek();
+      const next = this.queue.peekFront();
       if (next === undefined || !writer.fits(next.batch)) return;
       if (writer.pendingBytes >= LIMITS.walFlushBytes) return;
       this.queue.shift();
@@ -338,7 +338,7 @@ export class DiskLogStore implements LogStore {
     if (this.isPreparing || this.failure !== undefined || this.spare.sizeBytes > 0) return;
     this.isPreparing = true;
     // A file that is too small for the waiting batch would report free space although the log stays blocked.
-    const batch = this.queue.peek()?.batch ?? EMPTY_BATCH;
+    const batch = this.queue.peekFront()?.batch ?? EMPTY_BATCH;
     this.spare
       .prepare((this.writer as LogWriter).segmentBytesFor(batch, this.nextSegmentBytes))
       .then(

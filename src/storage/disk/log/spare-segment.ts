@@ -1,4 +1,4 @@
-import { type Clock, FixedQueue, type Timer } from '../../../base/index.js';
+import { type Clock, Denque, type Timer } from '../../../base/index.js';
 import type { SegmentFile } from '../../wal/segment-catalog.js';
 import { segmentName, segmentSequence } from '../../wal/segment-header.js';
 import { isDiskFull, isMissing } from '../errors.js';
@@ -159,13 +159,13 @@ interface ReadyFile {
 export class RecycledSegments {
   private readonly options: RecycledSegmentsOptions;
   /** Names of the files that are ready for use. */
-  private readonly names = new FixedQueue<string>();
+  private readonly names = new Denque<string>();
   /**
    * Segments that the log has released, oldest first, whose files still have their old names. A segment stays in this
    * queue until its file is renamed or removed. If it were skipped after an error, the later ones would be removed
    * before it and leave a gap among the segments.
    */
-  private readonly released = new FixedQueue<SegmentFile>();
+  private readonly released = new Denque<SegmentFile>();
   /** Names of renamed files whose new name is not yet durable. They must not be written to. */
   private readonly renamed: string[] = [];
   private timer: Timer | undefined;
@@ -255,7 +255,7 @@ export class RecycledSegments {
   }
 
   private async recycleReleased(): Promise<void> {
-    for (let oldest = this.released.peek(); oldest !== undefined; oldest = this.released.peek()) {
+    for (let oldest = this.released.peekFront(); oldest !== undefined; oldest = this.released.peekFront()) {
       if (!(await this.recycle(oldest))) await this.options.files.remove(segmentName(oldest.sequence));
       this.released.shift();
     }

@@ -1,4 +1,4 @@
-import { type Clock, FixedQueue, type LoopBudget } from '../../../base/index.js';
+import { type Clock, Denque, type LoopBudget } from '../../../base/index.js';
 import { setImmediate } from '../../../system/index.js';
 import { DatagramBacklog, SOCKET_BATCH } from './backlog.js';
 import { MessageMemory } from './message-memory.js';
@@ -153,7 +153,7 @@ export class DatagramInbox<Connection extends { readonly peerQueue: PeerQueue }>
 
 /** The {@link DatagramInbox}'s queue and time accounting for one peer. */
 export class PeerQueue {
-  readonly datagrams = new FixedQueue<QueuedDatagram>();
+  readonly datagrams = new Denque<QueuedDatagram>();
   /** The memory used by queued datagrams. */
   bytes = 0;
   /** The time spent on this peer's datagrams in the numbered `iteration`. */
