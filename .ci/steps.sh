@@ -10,12 +10,12 @@ OUTAGES='outages-matrixai outages-tcp outages-addon'
 
 QUICK='types lint surface test'
 DEFAULT="install $QUICK scripts book simulations slow demo engine transports application"
-ONLY_FULL="mutants seeds fuzz fallback $CHAOS $OUTAGES addon $VERSIONS long"
+ONLY_FULL="mutants seeds fuzz examples fallback $CHAOS $OUTAGES addon $VERSIONS long"
 
 # Each step is in one of these three lists, in the order in which they start. The others need the preparation to pass.
 PREPARATION='install build'
 # Steps with sockets and processes depend on timing, so they run one at a time. So do the quick checks, to report early.
-FOREGROUND="types lint surface test slow demo engine transports application fallback $CHAOS $OUTAGES addon $VERSIONS long benches portable"
+FOREGROUND="types lint surface test slow demo engine transports application examples fallback $CHAOS $OUTAGES addon $VERSIONS long benches portable"
 # Deterministic steps run meanwhile, at the lowest priority. They must not write to `dist` or read `lib`.
 BACKGROUND='scripts book simulations mutants seeds fuzz'
 STEPS="$PREPARATION $FOREGROUND $BACKGROUND"
@@ -52,8 +52,9 @@ The release gate adds these, and needs root and Rust:
   mutants      the simulations and unit tests of the full tier, most of which prove that a check can fail
   seeds        simulations and the property-based unit tests from a new seed
   fuzz         gives the decoders random inputs from a new seed
+  examples     the examples of the latest release and their tests, against the current package
   fallback     the demo without native addons, and so over TCP
-  long         the socket tests of the full tier: attacks, the soak test, networks, rollbacks, installations from git, Next.js
+  long         the socket tests of the full tier: attacks, the soak test, networks, upgrades, installations from git, Next.js
   chaos        all faults from a new seed: $CHAOS
   versions     transport, HTTP, pools and the package on other Node.js versions: $VERSIONS
   addon        networks, HTTP, pools, attacks, the workload and the package on the addon
@@ -68,7 +69,7 @@ Other selections:
 
 --resume skips the steps that have passed with the same files and Node.js version. The others keep their seeds.
 --list prints the selected steps, except install and build, and runs nothing.
-SEED=N sets the new seed. It also picks an older release, an older Node.js, a way to install, and each transport's outages.
+SEED=N sets the new seed. It also picks an older Node.js, a way to install, and each transport's outages.
 MATRIX=whole runs all of those, as the nightly workflow does.
 
 Steps install the programs that they need with .ci/tool, which uses Go, Python, micromamba and apt (as root, or with sudo).
@@ -163,6 +164,11 @@ step_seeds() {
 step_fuzz() {
   take_seed
   check node dist/test/fuzz/main.js --seed "$seed" --runs 20000
+}
+
+step_examples() {
+  tools system python chromium embeddings
+  FLOTILLA_ENGINE=matrixai run_tests node dist/test/compat/examples.js
 }
 
 step_fallback() { NODE_OPTIONS=--no-addons check node --no-addons dist/examples/demo/main.js; }

@@ -1,4 +1,4 @@
-import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { type FileRequest, type FileResult, fileFailure } from './messages.js';
@@ -15,11 +15,10 @@ export class TestProcess {
   /** Resolves to the exit code or the signal. */
   private readonly exited: Promise<number | string>;
 
-  /** `options.cwd` is the project whose files it runs. */
-  constructor(priority: Priority, options: Pick<SpawnOptions, 'cwd' | 'env'> = {}) {
+  constructor(priority: Priority) {
     // Unlike `os.setPriority` on Linux, `nice` covers all threads.
     const [program, ...args] = [...(priority === 'low' ? LOW_PRIORITY : []), process.execPath, CHILD];
-    this.child = spawn(program!, args, { ...options, stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
+    this.child = spawn(program!, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
     this.exited = once(this.child, 'exit').then(([code, signal]) => code ?? signal);
   }
 
