@@ -8,7 +8,7 @@ export function mayRetry(file: string): boolean {
 
 /**
  * Socket tests of ordinary features, which a busy machine can fail. Never list a file that tries to break a guarantee: security,
- * durability, consistency, compatibility, bounded memory, the absence of leaks, or that a fault or a deploy loses no call.
+ * durability, consistency, upgrades, bounded memory, the absence of leaks, or that a fault or a deploy loses no call.
  */
 const NAMES_BY_FOLDER: Readonly<Record<string, readonly string[]>> = {
   'integration/benches': ['pipe-endpoint'],
