@@ -6,6 +6,8 @@ import {
   type Logger,
   type NodeId,
   Prng,
+  type ProcessHealth,
+  processHealth,
   READ_GRACE_MS,
   RpcError,
   STALL_MS,
@@ -66,6 +68,7 @@ export class GroupEngine implements ApplierHost {
   private readonly parts: EngineParts;
   private readonly tracker: LeadershipTracker;
   private readonly clock: Clock;
+  private readonly health: ProcessHealth;
   /** `undefined` when the group never quiesces. */
   private readonly liveness: NodeLivenessView | undefined;
   private readonly timer: DeadlineTimer;
@@ -86,6 +89,7 @@ export class GroupEngine implements ApplierHost {
     this.parts = parts;
     this.tracker = parts.tracker;
     this.clock = clock;
+    this.health = processHealth(clock);
     this.options = parts.options;
     this.liveness = parts.mayQuiesce ? parts.network.liveness : undefined;
     this.counters = parts.counters;
@@ -120,7 +124,7 @@ export class GroupEngine implements ApplierHost {
     });
     parts.store.onSpaceLevel?.(() => this.wake());
     parts.store.onProgress?.(() => this.core.reportDiskProgress(clock.nowMs()));
-    this.timer = new DeadlineTimer(clock, (nowMs, dueMs) => this.onTimer(nowMs, nowMs - dueMs), LIVENESS_TIMER);
+    this.timer = new DeadlineTimer(this.health, (nowMs, dueMs) => this.onTimer(nowMs, dueMs), LIVENESS_TIMER);
   }
 
   nowMs(): number {
@@ -170,8 +174,8 @@ export class GroupEngine implements ApplierHost {
    * The timer is often early, because a held message that is dropped leaves it running. A leader skips that engine run. For
    * an idle follower, it is the only regular one.
    */
-  private onTimer(nowMs: number, lateMs: number): void {
-    this.core.reportLateTimer(lateMs, nowMs);
+  private onTimer(nowMs: number, timerDueMs: number): void {
+    this.core.reportLateTimer(this.health.pausedSince(timerDueMs), nowMs);
     const dueMs = this.dueMs();
     if (nowMs >= dueMs || !this.tracker.isLeader) this.wake();
     else this.timer.fireBy(dueMs, nowMs);
@@ -373,8 +377,11 @@ export class GroupEngine implements ApplierHost {
     this.parts.onEvent?.(event);
   }
 
+  /** How long this process was paused, if it resumed within the last election timeout; otherwise 0. */
   private stalledMs(): number {
-    return this.pauseGrace.stalledMs(this.clock.nowMs(), this.options.raft.electionTimeoutMs);
+    const pause = this.health.lastPause;
+    const isRecent = pause !== undefined && this.nowMs() - pause.endMs < this.options.raft.electionTimeoutMs;
+    return isRecent ? pause.endMs - pause.startMs : 0;
   }
 
   private noteTerm(term: Term): void {
@@ -492,11 +499,12 @@ export class ViolationLog {
  * After a process pause, heartbeats and replies that arrived in the meantime are still unread. So a member waits a
  * short grace period before it abandons its leader or steps down. A leader detects a pause from its late heartbeats. A
  * follower has no such signal, so it always waits for the grace period before an election.
+ *
+ * A `LivenessTimer` cannot do this: input starts engine runs too, and a run may be late because it waits for other groups.
  */
 class PauseGrace {
-  /** When the last grace period started, and how overdue the deadline was then. */
+  /** When the last grace period started. */
   private atMs = Number.NEGATIVE_INFINITY;
-  private overdueMs = 0;
 
   /** The core's deadlines are ignored before this time. */
   get graceUntilMs(): number {
@@ -510,13 +518,7 @@ class PauseGrace {
     const isLate = isLeader ? overdueMs > STALL_MS : overdueMs >= 0 && deadlineMs > this.atMs;
     if (!isLate || nowMs <= this.atMs + STALL_MS) return false;
     this.atMs = nowMs;
-    this.overdueMs = overdueMs;
     return true;
-  }
-
-  /** How long this process was paused, if it resumed within the last `recentMs`; otherwise 0. */
-  stalledMs(nowMs: number, recentMs: number): number {
-    return nowMs - this.atMs < recentMs && this.overdueMs > STALL_MS ? this.overdueMs : 0;
   }
 }
 

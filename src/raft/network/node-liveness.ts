@@ -1,12 +1,4 @@
-import {
-  type Clock,
-  DeadlineTimer,
-  LIVENESS_TIMER,
-  type NodeId,
-  type Random,
-  READ_GRACE_MS,
-  STALL_MS,
-} from '../../base/index.js';
+import { type Clock, LivenessTimer, type NodeId, processHealth, type Random, type Timer } from '../../base/index.js';
 import type { NodeLivenessView } from '../group/network.js';
 
 export interface NodeLivenessParts {
@@ -33,27 +25,24 @@ export class NodeLiveness implements NodeLivenessView {
   epoch: number;
   private readonly parts: NodeLivenessParts;
   private readonly nodes = new Map<NodeId, NodeHeartbeat>();
-  private readonly timer: DeadlineTimer;
-  private broadcastMs = Number.POSITIVE_INFINITY;
-  /** When the timer should have fired. */
-  private dueMs = Number.POSITIVE_INFINITY;
+  private readonly silenceTimer: LivenessTimer;
+  private broadcastTimer: Timer | undefined;
 
   constructor(parts: NodeLivenessParts) {
     this.parts = parts;
     this.epoch = 1 + parts.random.int(EPOCH_START_MAX); // differs at every start
-    this.timer = new DeadlineTimer(parts.clock, this.onDue, LIVENESS_TIMER);
+    this.silenceTimer = new LivenessTimer(parts.clock, (nowMs) => this.findSilent(nowMs));
   }
 
   /** Starts sending node heartbeats. Idempotent. */
   start(): void {
-    if (this.broadcastMs < Number.POSITIVE_INFINITY) return;
-    this.broadcastMs = this.parts.clock.nowMs();
-    this.arm();
+    if (this.broadcastTimer === undefined) this.broadcastAfter(0);
   }
 
   stop(): void {
-    this.timer.stop();
-    this.broadcastMs = Number.POSITIVE_INFINITY;
+    this.silenceTimer.stop();
+    this.broadcastTimer?.cancel();
+    this.broadcastTimer = undefined;
   }
 
   beginEpoch(): void {
@@ -65,8 +54,9 @@ export class NodeLiveness implements NodeLivenessView {
     const last = this.nodes.get(node);
     const isChange = last === undefined || last.isSilent || last.epoch !== epoch;
     if (isChange) this.parts.onChange(node);
-    this.nodes.set(node, { epoch, atMs: this.parts.clock.nowMs(), isSilent: false });
-    if (isChange) this.arm();
+    const atMs = this.parts.clock.nowMs();
+    this.nodes.set(node, { epoch, atMs, isSilent: false });
+    if (isChange) this.silenceTimer.fireBy(atMs + this.parts.silentAfterMs, atMs);
   }
 
   isAlive(node: NodeId, epoch?: number): boolean {
@@ -78,33 +68,21 @@ export class NodeLiveness implements NodeLivenessView {
     return this.nodes.get(node)?.atMs ?? Number.NEGATIVE_INFINITY;
   }
 
-  private readonly onDue = (nowMs: number): void => {
-    const isLate = nowMs - this.dueMs > STALL_MS;
-    if (nowMs >= this.broadcastMs) {
-      this.broadcastMs = nowMs + this.parts.intervalMs;
+  private broadcastAfter(delayMs: number): void {
+    this.broadcastTimer = processHealth(this.parts.clock).setTimer(delayMs, () => {
+      this.broadcastAfter(this.parts.intervalMs);
       this.parts.broadcast(this.epoch);
-    }
-    if (isLate) {
-      // This process was paused. Node heartbeats that arrived in the meantime are still unread.
-      this.dueMs = nowMs + READ_GRACE_MS;
-      this.timer.fireBy(this.dueMs, nowMs);
-      return;
-    }
-    for (const [node, last] of this.nodes) {
-      if (last.isSilent || nowMs < last.atMs + this.parts.silentAfterMs) continue;
-      last.isSilent = true;
-      this.parts.onChange(node);
-    }
-    this.arm();
-  };
+    });
+  }
 
-  private arm(): void {
-    let dueMs = this.broadcastMs;
-    for (const { atMs, isSilent } of this.nodes.values()) {
-      if (!isSilent) dueMs = Math.min(dueMs, atMs + this.parts.silentAfterMs);
+  private findSilent(nowMs: number): void {
+    for (const [node, last] of this.nodes) {
+      if (last.isSilent) continue;
+      const silentMs = last.atMs + this.parts.silentAfterMs;
+      last.isSilent = nowMs >= silentMs;
+      if (last.isSilent) this.parts.onChange(node);
+      else this.silenceTimer.fireBy(silentMs, nowMs);
     }
-    this.dueMs = dueMs;
-    this.timer.fireBy(dueMs);
   }
 }
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { type NodeId, nodeId, Prng } from '../../../../src/base/index.js';
+import { type NodeId, nodeId, Prng, STALL_MS } from '../../../../src/base/index.js';
 import { NodeLiveness } from '../../../../src/raft/network/node-liveness.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 
@@ -51,6 +51,16 @@ describe('the liveness signals of nodes', () => {
       { node: OTHER, heardMs, atMs: heardMs + 400 },
       { node: OTHER, heardMs, atMs: heardMs + 2_000 },
     ]);
+  });
+
+  it('are reported missing although the timers of this process are always late', async () => {
+    const { liveness, clock } = new Harness();
+    const setTimer = clock.setTimer.bind(clock);
+    clock.setTimer = (delayMs, fire) => setTimer(delayMs + 1.5 * STALL_MS, fire);
+    liveness.start();
+    liveness.onAlive(OTHER, 7);
+    await clock.advance(2_000);
+    expect(liveness.isAlive(OTHER)).to.equal(false);
   });
 
   it('of a new epoch end the previous one, as of its last signal', async () => {
