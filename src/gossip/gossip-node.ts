@@ -77,7 +77,7 @@ export class GossipNode {
     const now = { nowMs: clock.nowMs(), wallMs: clock.wallMs() };
     this.core = new GossipCore({ id, address, tags, options: this.options, seed, ...now, known });
     this.hub = new EventHub(logger);
-    this.timer = new DeadlineTimer(clock, () => this.tick(), LIVENESS_TIMER);
+    this.timer = new DeadlineTimer(processHealth(clock), () => this.tick(), LIVENESS_TIMER);
     const envelope = new ClusterEnvelope(clusterId);
     const pump = (): void => this.pump();
     this.transport = new DatagramTransport(init, (datagram, from) => this.receive(datagram, from));
