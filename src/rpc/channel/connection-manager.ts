@@ -529,12 +529,13 @@ export class ConnectionManager implements ConnectionOwner {
   private isOverdue({ dial, state, heardMs }: ClientConnection): boolean {
     const { clock, reconnect, silenceMs, target } = this.options;
     const nowMs = clock.nowMs();
-    if (dial === undefined || dial.hasJustResumed(nowMs)) return false;
+    const health = processHealth(clock);
+    if (dial === undefined || dial.hasJustResumed(health)) return false;
     // Only the hello is missing, which the transport's handshake timeout does not cover.
     if (state === 'open') return nowMs - heardMs >= silenceMs + this.dialer.patienceMs(target.address);
     if (dial.isAnswered || nowMs < dial.overdueMs) return false;
     const longestMs = Math.max(HANDSHAKE_MS, reconnect.maxMs);
-    return nowMs - heardMs >= processHealth(clock).scale(Math.min(HANDSHAKE_MS * 2 ** this.attempt, longestMs));
+    return nowMs - heardMs >= health.scale(Math.min(HANDSHAKE_MS * 2 ** this.attempt, longestMs));
   }
 
   private rotate(): void {

@@ -1,9 +1,9 @@
 import {
   type Clock,
+  type ProcessHealth,
   processHealth,
   type SocketAddress,
   STALL_MS,
-  setLivenessTimer,
   type Timer,
 } from '../../base/index.js';
 import type { Connection, ConnectTarget } from '../../transport/index.js';
@@ -19,7 +19,6 @@ export class Dial {
   private readonly startHandshake: StartHandshake;
   private handshake: Connection | undefined;
   private pauseTimer: Timer | undefined;
-  private pauseTimerDueMs = Number.POSITIVE_INFINITY;
 
   constructor(address: SocketAddress, startHandshake: StartHandshake) {
     this.address = address;
@@ -39,9 +38,10 @@ export class Dial {
   start(clock: Clock, { patienceMs, isBehind }: PeerPace): void {
     this.startedMs = clock.nowMs();
     this.overdueMs = this.startedMs + patienceMs + OVERDUE_MS;
-    this.watchForPauses(clock);
+    const health = processHealth(clock);
+    this.watchForPauses(health);
     const isWorthWaiting = (): boolean =>
-      (isBehind || processHealth(clock).isStarved) && this.isAnswered && clock.nowMs() - this.startedMs < WAIT_MS_MAX;
+      (isBehind || health.isStarved) && this.isAnswered && clock.nowMs() - this.startedMs < WAIT_MS_MAX;
     this.handshake = this.startHandshake({ patienceMs, isWorthWaiting });
   }
 
@@ -51,8 +51,9 @@ export class Dial {
   }
 
   /** Whether a pause of this process has just ended. An answer may then be unread, because timers run before sockets are read. */
-  hasJustResumed(nowMs: number): boolean {
-    return nowMs - this.pauseTimerDueMs > STALL_MS;
+  hasJustResumed(health: ProcessHealth): boolean {
+    const nowMs = health.nowMs();
+    return nowMs - this.startedMs < WAIT_MS_MAX && health.pausedSince(nowMs - STALL_MS) > 0;
   }
 
   /** Until when other dials to the peer wait. An answered handshake is checked again then, because the peer may die. */
@@ -60,15 +61,11 @@ export class Dial {
     return this.isAnswered ? nowMs + OVERDUE_MS : this.overdueMs;
   }
 
-  private watchForPauses(clock: Clock): void {
+  /** Only a pending timer reveals a pause, and a node that is still connecting may have no other. */
+  private watchForPauses(health: ProcessHealth): void {
     // The dial of a simulated endpoint that has vanished never ends.
-    if (clock.nowMs() - this.startedMs >= WAIT_MS_MAX) {
-      this.pauseTimerDueMs = Number.POSITIVE_INFINITY;
-      return;
-    }
-    const intervalMs = OVERDUE_MS / 2;
-    this.pauseTimerDueMs = clock.nowMs() + intervalMs;
-    this.pauseTimer = setLivenessTimer(clock, intervalMs, () => this.watchForPauses(clock));
+    if (health.nowMs() - this.startedMs >= WAIT_MS_MAX) return;
+    this.pauseTimer = health.setTimer(OVERDUE_MS / 2, () => this.watchForPauses(health));
   }
 }
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { Prng, SLOW_TCP_PEER } from '../../../../src/base/index.js';
+import { Prng, processHealth, SLOW_TCP_PEER } from '../../../../src/base/index.js';
 import { Dial, type StartHandshake } from '../../../../src/rpc/channel/dial.js';
 import { Dialer, HANDSHAKES_MAX } from '../../../../src/rpc/index.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
@@ -63,7 +63,7 @@ describe('the dialer of a node', () => {
     const endless = dial(3);
     await clock.advance(20_000);
     expect(clock.timersPending).to.equal(0);
-    expect(endless.hasJustResumed(clock.nowMs())).to.equal(false);
+    expect(endless.hasJustResumed(processHealth(clock))).to.equal(false);
   });
 
   it('never starts a dial that has ended while it waited', async () => {
