@@ -3,7 +3,7 @@ import { type AbortSource, offAbort, onAbort } from '../linked-signals.js';
 import type { Clock } from './clock.js';
 
 /** Resolves after `delayMs`, or immediately when `signal` is aborted. Does not keep the process alive. */
-export function pause(clock: Clock, delayMs: number, signal?: AbortSource): Promise<void> {
+export function pause(clock: Pick<Clock, 'setTimer'>, delayMs: number, signal?: AbortSource): Promise<void> {
   return new Promise((resolve) => {
     if (signal?.aborted === true) {
       resolve();

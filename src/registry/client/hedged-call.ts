@@ -3,6 +3,7 @@ import {
   deferred,
   offAbort,
   onAbort,
+  processHealth,
   RpcError,
   type SocketAddress,
   sameAddress,
@@ -30,8 +31,8 @@ export interface HedgedRequest {
   readonly searchMs: number;
   /** Ends the call with `CLOSED`. */
   readonly signal: AbortSignal;
-  /** Called every `hedgeMs`. `waitedMs` excludes stalls of this process, and `lagMs` is the length of the last one. */
-  readonly onWaiting?: (waitedMs: number, lagMs: number) => void;
+  /** Called every `hedgeMs`. `waitedMs` excludes pauses of this process. */
+  readonly onWaiting?: (waitedMs: number) => void;
   /** Called when a search has found no director. The call keeps waiting. */
   readonly onSearchFailed?: (error: RpcError) => void;
 }
@@ -106,16 +107,14 @@ export class HedgedCall {
     const { clock } = this.deps;
     const { hedgeMs, onWaiting } = this.request;
     const dueMs = clock.nowMs() + hedgeMs;
-    // After a stall of this process, the answer may be waiting in its socket.
     this.timer = setLivenessTimer(clock, hedgeMs, () => {
-      const lagMs = clock.nowMs() - dueMs;
       // The director is not at fault: the request may not even have left this process, and a handshake would slow it more.
-      const isLate = lagMs > hedgeMs / 2;
+      const isLate = processHealth(clock).pausedSince(dueMs) > hedgeMs / 2;
       const isExcused = isLate && this.stalls < STALLS_MAX;
       if (isLate && this.stalls > 0) this.punctualAtMs = this.waitedMs + PUNCTUAL_WAITS * hedgeMs;
       if (isExcused) this.stalls += 1;
       else this.waitedMs += hedgeMs;
-      onWaiting?.(this.waitedMs, lagMs);
+      onWaiting?.(this.waitedMs);
       if (!isExcused) this.escalate();
       this.wait();
     });

@@ -3,11 +3,11 @@ import {
   formatAddress,
   isPermanentRejection,
   type Logger,
+  type ProcessHealth,
   pause,
   processHealth,
   RpcError,
   type SocketAddress,
-  type Timer,
   waitAtMost,
 } from '../../base/index.js';
 import { type BackoffOptions, backoffMs, type MethodRef, methodRef } from '../../rpc/index.js';
@@ -57,6 +57,7 @@ export class Registration {
   private readonly deps: RegistrationDependencies;
   private readonly link: DirectorLink;
   private readonly status: RegistrationStatus;
+  private readonly health: ProcessHealth;
   private readonly departure: Departure;
   private readonly address: RegisteredAddress;
   private readonly ended = new AbortController();
@@ -81,6 +82,7 @@ export class Registration {
   constructor(deps: RegistrationDependencies) {
     const { id, instance, address } = deps.self();
     this.deps = deps;
+    this.health = processHealth(deps.clock);
     this.renewAtMs = deps.clock.nowMs();
     this.link = new DirectorLink(deps, id, () => this.wakeUp.abort());
     this.directors = this.link.directors;
@@ -219,7 +221,7 @@ export class Registration {
 
   private async register(found: SocketAddress | undefined): Promise<void> {
     // Only a director that was ready is worth a longer wait.
-    const prepareMs = this.directors.hasFoundReady ? processHealth(this.deps.clock).scale(PREPARE_MS) : PREPARE_MS;
+    const prepareMs = this.directors.hasFoundReady ? this.health.scale(PREPARE_MS) : PREPARE_MS;
     await this.deps.prepare?.(Math.min(prepareMs, (this.leaseMs ?? Number.POSITIVE_INFINITY) / 3));
     if (!this.isActive) throw RpcError.of('CLOSED', 'the worker was closed');
     this.isChanged = false;
@@ -235,33 +237,19 @@ export class Registration {
 
   private async renew(found: SocketAddress | undefined): Promise<void> {
     const { id, instance } = this.deps.self();
-    const lagTimer = this.measureLagAfter((this.leaseMs ?? 0) * this.deps.renewRatio);
-    try {
-      this.accept(await this.ask(RENEW, { id, instance, leaseMs: this.leaseMs }, found), 'renewals');
-    } finally {
-      lagTimer.cancel();
-    }
+    this.accept(await this.ask(RENEW, { id, instance, leaseMs: this.leaseMs }, found), 'renewals');
     this.departure.onRenewed();
   }
 
-  /** Detects a pause of this process that begins while a renewal is in flight, and would look like a late answer. */
-  private measureLagAfter(delayMs: number): Timer {
-    const { clock } = this.deps;
-    const dueMs = clock.nowMs() + delayMs;
-    const measure = (): void => {
-      this.lateMs = Math.max(this.lateMs, clock.nowMs() - dueMs);
-    };
-    return clock.setTimer(delayMs, measure, { unref: true });
-  }
-
   /**
-   * In a starved process, the time since the request became due counts as lag. Otherwise the renewals of the first
-   * workers would leave the directors no time to register the others. The limit keeps an outage from counting in full.
+   * The time since the request became due counts as lag, as far as a pause or starvation of this process explains it. The rest
+   * may be an outage. Without the part for starvation, the renewals of the first workers would leave the directors no time to
+   * register the others.
    */
   private countDelay(): void {
-    const { clock } = this.deps;
-    const limitMs = processHealth(clock).scale(STARVED_LAG_MS) - STARVED_LAG_MS;
-    this.lateMs = Math.max(this.lateMs, Math.min(clock.nowMs() - this.renewAtMs, limitMs));
+    const { health, renewAtMs } = this;
+    const explainedMs = Math.max(health.pausedSince(renewAtMs), health.scale(STARVED_LAG_MS) - STARVED_LAG_MS);
+    this.lateMs = Math.max(this.lateMs, Math.min(health.nowMs() - renewAtMs, explainedMs));
   }
 
   private ask(method: MethodRef, fields: object, found: SocketAddress | undefined): Promise<DirectorAnswer> {
@@ -275,8 +263,7 @@ export class Registration {
       input: { ticketKeyId, lateMs, renewRatio: this.deps.renewRatio, ...fields },
       signal: this.ended.signal,
       onSearchFailed: fail,
-      onWaiting: (waitedMs: number, lagMs: number) => {
-        this.lateMs = Math.max(this.lateMs, lagMs);
+      onWaiting: (waitedMs: number) => {
         if (!this.isRegistered || waitedMs < overdueMs) return;
         fail(RpcError.of('DEADLINE', `no director has renewed the lease within ${leaseMs} ms`));
       },
@@ -317,24 +304,22 @@ export class Registration {
     return sentMs + intervalMs * (0.9 + 0.1 * random.float());
   }
 
-  /** Sleeps until the next renewal is due, and measures how late this process resumes. */
+  /** Sleeps until the next renewal is due. */
   private async awaitRenewal(): Promise<void> {
-    const { clock } = this.deps;
-    const leftMs = Math.max(0, this.renewAtMs - clock.nowMs());
+    const leftMs = Math.max(0, this.renewAtMs - this.health.nowMs());
     const sleepMs = this.isChanged ? Math.min(leftMs, RETRY_MS) : leftMs;
-    const dueMs = clock.nowMs() + sleepMs;
-    await pause(clock, sleepMs, eitherSignal(this.ended.signal, this.wakeUp.signal));
-    this.lateMs = Math.max(0, clock.nowMs() - dueMs, this.lateMs * LAG_DECAY);
+    await pause(this.health, sleepMs, eitherSignal(this.ended.signal, this.wakeUp.signal));
+    this.lateMs *= LAG_DECAY;
   }
 
   private pauseMs(attempt: number): number {
-    const { clock, random, reconnect, renewRatio } = this.deps;
+    const { random, reconnect, renewRatio } = this.deps;
     // A worker that has a lease retries as often as it would renew it. After a longer pause, directors that can accept
     // renewals again would expire the lease before the worker reaches them.
     const maxMs = Math.min(reconnect.maxMs, (this.leaseMs ?? Number.POSITIVE_INFINITY) * renewRatio);
     // Without that limit, the pause grows more slowly, so that a worker that starts before its directors soon finds them.
     const step = this.leaseMs === undefined ? Math.floor(attempt / this.directors.size) : attempt;
-    const baseMs = processHealth(clock).scale(reconnect.baseMs);
+    const baseMs = this.health.scale(reconnect.baseMs);
     const pauseMs = backoffMs({ ...reconnect, baseMs, maxMs }, step, random.float());
     // The other worker may be this worker's predecessor, which is about to leave.
     const isWaiting = this.error?.reason === 'WORKER_ID_IN_USE';
