@@ -1,4 +1,4 @@
-import { type Clock, LIVENESS_TIMER, type Logger, processHealth, RpcError, type Timer } from '../../base/index.js';
+import { type Clock, type Logger, type ProcessHealth, processHealth, RpcError, type Timer } from '../../base/index.js';
 import type { ClusterTime } from '../machine/cluster-time.js';
 import type { KvMachine } from '../machine/kv-machine.js';
 import type { KvCommand } from '../protocol/command.js';
@@ -15,6 +15,7 @@ export interface LeaderWorkDependencies {
 /** Proposes the revocation of expired leases while this director is the leader. */
 export class LeaseExpirer {
   private readonly deps: LeaderWorkDependencies;
+  private readonly health: ProcessHealth;
   private time: ClusterTime | undefined;
   private timer: Timer | undefined;
   private delayMs = 0;
@@ -33,6 +34,7 @@ export class LeaseExpirer {
 
   constructor(deps: LeaderWorkDependencies) {
     this.deps = deps;
+    this.health = processHealth(deps.clock);
   }
 
   start(time: ClusterTime): void {
@@ -56,13 +58,12 @@ export class LeaseExpirer {
     const { time } = this;
     if (time !== undefined) this.skipStall(time);
     this.expectingUntilMs = this.deps.clock.nowMs() + EXPECT_LEASE_MS;
-    if (time !== undefined && this.delayMs > PAUSE_MS_MAX) this.arm(time);
+    if (time !== undefined && this.delayMs > INTERVAL_MS_MAX) this.arm(time);
   }
 
   /** In cluster time. At a starved leader, renewals that were sent in time may still be waiting in its queues. */
   private get nextExpiryMs(): number {
-    const { machine, clock } = this.deps;
-    return machine.nextLeaseExpiryMs + processHealth(clock).scale(STALL_MS) - STALL_MS;
+    return this.deps.machine.nextLeaseExpiryMs + this.health.scale(TOLERATED_DELAY_MS) - TOLERATED_DELAY_MS;
   }
 
   private arm(time: ClusterTime): void {
@@ -72,27 +73,26 @@ export class LeaseExpirer {
     const nowMs = clock.nowMs();
     const leftMs = Math.max(this.nextExpiryMs - time.at(nowMs), this.holdUntilMs - nowMs);
     // A long timer would miss a pause that ends near its due time.
-    const maxMs = nowMs < Math.max(this.expectingUntilMs, this.holdUntilMs) ? PAUSE_MS_MAX : IDLE_PAUSE_MS_MAX;
-    this.delayMs = Math.min(maxMs, Math.max(PAUSE_MS_MIN, leftMs));
+    const maxMs = nowMs < Math.max(this.expectingUntilMs, this.holdUntilMs) ? INTERVAL_MS_MAX : IDLE_INTERVAL_MS_MAX;
+    this.delayMs = Math.min(maxMs, Math.max(INTERVAL_MS_MIN, leftMs));
     this.dueMs = nowMs + this.delayMs;
-    this.timer = clock.setTimer(this.delayMs, () => void this.endExpired(time), LIVENESS_TIMER);
+    this.timer = this.health.setTimer(this.delayMs, () => void this.endExpired(time));
   }
 
   private skipStall(time: ClusterTime): void {
-    const nowMs = this.deps.clock.nowMs();
-    const lateMs = nowMs - this.dueMs;
-    if (lateMs <= STALL_MS) return;
-    this.dueMs = nowMs;
-    time.skip(lateMs);
+    const pausedMs = this.health.pausedSince(this.dueMs);
+    if (pausedMs <= TOLERATED_DELAY_MS) return;
+    this.dueMs = this.health.nowMs();
+    time.skip(pausedMs);
     this.deps.logger.warn(
-      { stalledMs: Math.round(lateMs) },
+      { stalledMs: Math.round(pausedMs) },
       'this leader was suspended; that time does not count against leases',
     );
   }
 
   private async endExpired(time: ClusterTime): Promise<void> {
     const { clock } = this.deps;
-    const isLate = clock.nowMs() - this.dueMs > PAUSE_MS_MAX;
+    const isLate = this.health.pausedSince(this.dueMs) > 0;
     // The grace period may have ended during a short stall, in which the last holders have returned.
     const hasMissedGraceEnd = isLate && this.dueMs - this.delayMs < this.graceUntilMs;
     this.skipStall(time);
@@ -107,7 +107,7 @@ export class LeaseExpirer {
       if (this.nextExpiryMs > nowMs) this.hasGivenGrace = false;
       else await this.expire(time, nowMs);
     }
-    if (isLate) this.holdUntilMs = Math.max(this.holdUntilMs, clock.nowMs() + PAUSE_MS_MAX);
+    if (isLate) this.holdUntilMs = Math.max(this.holdUntilMs, clock.nowMs() + INTERVAL_MS_MAX);
     this.arm(time);
   }
 
@@ -128,7 +128,7 @@ export class LeaseExpirer {
     const hasCommitted = await this.commit(command);
     if (this.time !== time) return false;
     const tookMs = clock.nowMs() - startMs;
-    if (hasCommitted && tookMs <= STALL_MS) return true;
+    if (hasCommitted && tookMs <= TOLERATED_DELAY_MS) return true;
     time.skip(tookMs);
     this.beginGrace();
     return false;
@@ -157,7 +157,7 @@ export class LeaseExpirer {
   }
 
   private get graceUntilMs(): number {
-    return this.graceSinceMs + processHealth(this.deps.clock).scale(HOLD_MS);
+    return this.graceSinceMs + this.health.scale(HOLD_MS);
   }
 }
 
@@ -169,12 +169,12 @@ const NO_OP: KvCommand = { type: 'txn', compare: [], thenOps: [], elseOps: [] };
  * before their holders return.
  */
 const HOLD_MS = 3_000;
-/** When a timer is later than this, the whole process was suspended. */
-const STALL_MS = 1_000;
+/** A longer pause of this process, or a slower commit, does not count against leases. */
+const TOLERATED_DELAY_MS = 1_000;
 /** Without a stall, a lease ends at most this long, plus the time of two commits, after it has expired. */
-const PAUSE_MS_MAX = 100;
-const PAUSE_MS_MIN = 10;
+const INTERVAL_MS_MAX = 100;
+const INTERVAL_MS_MIN = 10;
 /** Maximum interval between expiry checks while no lease command is proposed. */
-const IDLE_PAUSE_MS_MAX = 1_000;
+const IDLE_INTERVAL_MS_MAX = 1_000;
 /** This is longer than a proposal takes. */
 const EXPECT_LEASE_MS = 15_000;
