@@ -1,4 +1,4 @@
-import { pause, RpcError, type Timer, waitAtMost } from '../../base/index.js';
+import { pause, processHealth, RpcError, type Timer, waitAtMost } from '../../base/index.js';
 import {
   type AttemptOrder,
   JobService,
@@ -39,7 +39,7 @@ export class JobRunner {
   constructor(deps: RunnerDependencies) {
     this.deps = deps;
     this.reporter = new Reporter(deps, this.closing.signal, (token) => this.attempts.delete(token));
-    this.lease = new LeaseClock(deps.clock.nowMs());
+    this.lease = new LeaseClock(processHealth(deps.clock));
   }
 
   wake(): void {
@@ -84,7 +84,7 @@ export class JobRunner {
 
   private async takeAll(): Promise<void> {
     const { clock, logger } = this.deps;
-    this.lease = new LeaseClock(clock.nowMs());
+    this.lease = new LeaseClock(processHealth(clock));
     this.tick();
     while (!this.closing.signal.aborted) {
       const isLast = !this.takesJobs && this.attempts.size === 0;
@@ -193,13 +193,14 @@ export class JobRunner {
   /** Aborts the attempts whose claim the leader is about to give to another worker. */
   private tick(): void {
     const { clock, id } = this.deps;
-    this.lease.tick(clock.nowMs());
+    this.lease.tick();
     for (const attempt of this.attempts.values()) {
       const { leaseMs = LEASE_MS_DEFAULT } = attempt.order.policy;
       if (attempt.isEnding || !this.lease.hasExpired(leaseMs)) continue;
       attempt.stop(RpcError.of('NO_LEADER', `worker ${id} could not reach the leader for ${leaseMs} ms (leaseMs)`));
     }
-    this.timer = clock.setTimer(TICK_MS, () => this.tick(), { unref: true });
+    // Not a `LivenessTimer`: waiting for input would let an attempt run on after its successor has started.
+    this.timer = processHealth(clock).setTimer(TICK_MS, () => this.tick(), { unref: true });
   }
 
   private offers(): MethodOffer[] {

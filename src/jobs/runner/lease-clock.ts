@@ -1,3 +1,4 @@
+import type { ProcessHealth } from '../../base/index.js';
 import { HOLD_MS } from '../protocol/messages.js';
 
 /**
@@ -8,20 +9,22 @@ import { HOLD_MS } from '../protocol/messages.js';
  * the claims of a blocked worker for as long as it is registered.
  */
 export class LeaseClock {
+  private readonly health: ProcessHealth;
   private renewedMs: number;
   private tickedMs: number;
   private pauses: { readonly endMs: number; readonly durationMs: number }[] = [];
 
-  constructor(nowMs: number) {
-    this.renewedMs = nowMs;
-    this.tickedMs = nowMs;
+  constructor(health: ProcessHealth) {
+    this.health = health;
+    this.renewedMs = health.nowMs();
+    this.tickedMs = this.renewedMs;
   }
 
-  /** Must be called every {@link TICK_MS}. */
-  tick(nowMs: number): void {
-    const durationMs = nowMs - this.tickedMs - TICK_MS;
-    if (durationMs > PAUSE_MS_MIN) this.pauses.push({ endMs: nowMs, durationMs });
-    this.tickedMs = nowMs;
+  /** Must be called every {@link TICK_MS}. That interval always counts, so a lease expires however long the pauses are. */
+  tick(): void {
+    const durationMs = this.health.pausedSince(this.tickedMs + TICK_MS);
+    this.tickedMs = this.health.nowMs();
+    if (durationMs > PAUSE_MS_MIN) this.pauses.push({ endMs: this.tickedMs, durationMs });
   }
 
   /** The leader counts from when it has sent the reply, which may have been delayed on its way. */
