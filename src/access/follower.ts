@@ -16,7 +16,6 @@ import {
 } from '../base/index.js';
 import { type BackoffOptions, CallCarrier, type ChannelPool, isMoved, methodRef, watchAnswer } from '../rpc/index.js';
 import type { AccessControl, AccessState } from './access-control.js';
-import { installedRules } from './rules.js';
 import { ACCESS_HEARTBEAT_MS, AccessService, decodeAccessState } from './service.js';
 
 export interface AccessFollowerDependencies {
@@ -117,7 +116,6 @@ export class AccessFollower {
         if (this.attempt.signal.aborted || isMoved(thrown)) continue;
         const error = RpcError.from(thrown);
         this.limitError = error.reason === 'OVERLOADED' || showsConnectionLimit(error.message) ? error : undefined;
-        if (error.reason === 'METHOD_UNKNOWN') this.useInstalled();
         logger.debug({ error: error.message }, 'the access rules are not up to date');
       }
       this.watched = undefined;
@@ -177,11 +175,6 @@ export class AccessFollower {
     return { cancel: () => timer.cancel() };
   }
 
-  /** Directors of older versions have no rules, and let every client call every worker. */
-  private useInstalled(): void {
-    const { control, clock } = this.deps;
-    this.use(control.state ?? { rules: installedRules(), denied: [] }, clock.nowMs());
-  }
 
   /** @param requestedMs the state includes all changes that were made before this time */
   private use(state: AccessState, requestedMs: number): void {
