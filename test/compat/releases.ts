@@ -5,7 +5,6 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type * as flotilla from '../../src/index.js';
-import { sample } from '../support/sample.js';
 import { skip } from '../support/skip.js';
 
 /** The commit of each earlier release, oldest first. */
@@ -22,14 +21,6 @@ export const RELEASES: Readonly<Record<string, string>> = {
 /** The release whose nodes work together with those of this version. */
 export const LATEST_RELEASE = Object.keys(RELEASES).at(-1)!;
 
-/**
- * The releases whose builds a test runs, oldest first. In the gate, these are the latest and one older release that the seed picks,
- * so that its time does not grow with each release. Elsewhere, they are all releases.
- */
-export function releasesUnderTest(seed?: string): [version: string, commit: string][] {
-  const releases = Object.entries(RELEASES);
-  return [...sample(releases.slice(0, -1), seed), ...releases.slice(-1)];
-}
 
 /** The public API of a build. Earlier builds have only part of it. */
 export type Api = typeof flotilla;
