@@ -115,6 +115,7 @@ describe('permissions, from the command line', () => {
       'director:d1 client:operator flotilla.access.setRule ok',
       'director:d1 client:anna flotilla.metadata.execute denied',
       'worker:w1 client:anna text.count denied',
+      'director:d1 client:anna flotilla.metadata.executeAll denied',
       ...Array(4).fill('director:d1 client:operator flotilla.access.setRule ok'),
       'director:d1 client:operator flotilla.access.setLimit ok',
       'director:d1 client:operator flotilla.access.setLimit ok',
