@@ -17,18 +17,7 @@ export async function readJson(text: string): Promise<unknown> {
  * are yielded as they arrive.
  */
 export async function* readJsonLines(text: string): AsyncGenerator<unknown, void, undefined> {
-  const { input, name } = sourceOf(text);
-  let number = 0;
-  for await (const line of readLines(input, name)) {
-    number += 1;
-    if (line.trim() !== '') yield parseJson(line, name, number);
-  }
-}
-
-/** An argument is read like a file, because the shell may have taken it from one. */
-function sourceOf(text: string): { input: Readable; name: string } {
-  if (text === '-') return { input: process.stdin, name: STANDARD_INPUT };
-  return { input: Readable.from([Buffer.from(text)], { objectMode: false }), name: ARGUMENT };
+  yield* parseLines(sourceOf(text));
 }
 
 /**
@@ -37,20 +26,35 @@ function sourceOf(text: string): { input: Readable; name: string } {
  * @throws UsageError or FlotillaError `FILE_UNUSABLE`, with file and line
  */
 export async function readJsonLinesFile(file: string): Promise<unknown[]> {
-  const name = file === '-' ? STANDARD_INPUT : file;
+  const source = file === '-' ? sourceOf(file) : { input: createReadStream(file), name: file };
   const values: unknown[] = [];
+  for await (const value of parseLines(source)) values.push(value);
+  if (values.length === 0) throw new UsageError(`${source.name} is empty; it must have one JSON value on each line`);
+  return values;
+}
+
+interface Source {
+  readonly input: Readable;
+  readonly name: string;
+}
+
+/** An argument is read like a file, because the shell may have taken it from one. */
+function sourceOf(text: string): Source {
+  if (text === '-') return { input: process.stdin, name: STANDARD_INPUT };
+  return { input: Readable.from([Buffer.from(text)], { objectMode: false }), name: ARGUMENT };
+}
+
+async function* parseLines({ input, name }: Source): AsyncGenerator<unknown, void, undefined> {
   let number = 0;
-  for await (const line of readLines(file === '-' ? process.stdin : createReadStream(file), name)) {
+  for await (const line of readLines(input, name)) {
     number += 1;
     if (/[[{,]\s*$/.test(line)) {
       throw new UsageError(
         `${name}:${number}: each line must be one whole JSON value; \`jq -c .\` converts objects, and \`jq -c '.[]'\` an array`,
       );
     }
-    if (line.trim() !== '') values.push(parseJson(line, name, number));
+    if (line.trim() !== '') yield parseJson(line, name, number);
   }
-  if (values.length === 0) throw new UsageError(`${name} is empty; it must have one JSON value on each line`);
-  return values;
 }
 
 /**

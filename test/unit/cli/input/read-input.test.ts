@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { parseJson, readJson } from '../../../../src/cli/input/read-input.js';
+import { parseJson, readJson, readJsonLines } from '../../../../src/cli/input/read-input.js';
 
 describe('JSON input', () => {
   const parse = (text: string) => () => parseJson(text, 'txn.json');
@@ -20,6 +20,11 @@ describe('JSON input', () => {
     expect(parse('{\n"a": 1\n"b": 2\n}')).to.throw(/^txn\.json: .* at position 9/);
     expect(() => parseJson('{a}', 'keys.jsonl', 7)).to.throw(/^keys\.jsonl:7: the text is not JSON/);
     expect(parse('\n')).to.throw('txn.json is empty');
+  });
+
+  it('is rejected with advice when a stream of messages is an array of several lines', async () => {
+    const error = await readJsonLines('[\n1,\n2\n]').next().catch(String);
+    expect(error).to.match(/:1: each line must be one whole JSON value; `jq/);
   });
 
   it('is rejected where parsing would lose something', () => {
