@@ -106,26 +106,30 @@ interface AnswerContext extends HttpEndpointOptions, HttpAccess {
 }
 
 function answer(options: AnswerContext, request: IncomingMessage, response: ServerResponse): void {
+  // Checking access can fail too: it may read the deny file.
+  route(options, request, response).catch((error: unknown) => {
+    options.logger.warn({ error }, 'the HTTP endpoint failed to handle a request');
+    send(response, { status: 500, type: TEXT, body: 'the request failed; see the log for the cause\n' });
+  });
+}
+
+async function route(options: AnswerContext, request: IncomingMessage, response: ServerResponse): Promise<void> {
   const { pages } = options;
   const [path = ''] = request.url?.split('?', 1) ?? [];
   if (pages?.has(path) === true && httpRejection(options, request, path, pages.isPublic(path)) === undefined) {
-    void pages.answer(request, response, path);
-    return;
-  }
-  const send = ({ status, type, body }: Answer): void => {
-    if (status === 405) response.setHeader('allow', 'GET, HEAD');
-    response.writeHead(status, {
-      'content-type': type,
-      'content-length': Buffer.byteLength(body),
-      'cache-control': 'no-store',
-      'x-content-type-options': 'nosniff',
-    });
-    response.end(body);
-  };
-  answerTo(options, request).then(send, (error: unknown) => {
-    options.logger.warn({ error }, 'the HTTP endpoint failed to handle a request');
-    send({ status: 500, type: TEXT, body: 'the request failed; see the log for the cause\n' });
+    await pages.answer(request, response, path);
+  } else send(response, await answerTo(options, request));
+}
+
+function send(response: ServerResponse, { status, type, body }: Answer): void {
+  if (status === 405) response.setHeader('allow', 'GET, HEAD');
+  response.writeHead(status, {
+    'content-type': type,
+    'content-length': Buffer.byteLength(body),
+    'cache-control': 'no-store',
+    'x-content-type-options': 'nosniff',
   });
+  response.end(body);
 }
 
 interface Answer {

@@ -1,11 +1,11 @@
 import { EventEmitter, once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer, request, type Server } from 'node:http';
 import { type RequestOptions, request as tlsRequest } from 'node:https';
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { ensureNodeCertificate, initCertificates, readCertificate } from '../../../src/certs/index.js';
+import { ensureNodeCertificate, initCertificates, readCertificate, readDenyList } from '../../../src/certs/index.js';
 import { silentLogger } from '../../../src/index.js';
 import { type HttpEndpoint, limitConnections, startHttpEndpoint } from '../../../src/observability/http-endpoint.js';
 import { countersOf, single } from '../../../src/observability/metric.js';
@@ -133,6 +133,31 @@ describe('the HTTP endpoint', () => {
     expect(await statusOf(to, '/status', {}, as('client'))).to.equal(403);
     const error = await statusOf(to, '/healthz', {}, { ca: pem('ca.crt'), agent: false }).catch((thrown) => thrown);
     expect(error).to.be.instanceOf(Error);
+    await open.close();
+  });
+
+  it('fails requests with a client certificate, also for pages, while the deny file is unusable', async () => {
+    const dir = temporaryDirectory();
+    await initCertificates({ dir, directors: 1, workers: 0 });
+    const open = await startHttpEndpoint({
+      listen: '0.0.0.0:0',
+      node: { status: () => 0, metrics: () => [], notReady: () => undefined },
+      pages: {
+        has: (path) => path === '/page',
+        isPublic: () => false,
+        answer: async (_request, response) => void response.end(),
+      },
+      tls: await ensureNodeCertificate({ dir, role: 'director', id: 'd1' }),
+      isDenied: (fingerprint) => readDenyList(dir).includes(fingerprint),
+      logger: silentLogger,
+    });
+    const pem = (name: string): Buffer => readFileSync(join(dir, name));
+    const operator = { ca: pem('ca.crt'), cert: pem('operator.crt'), key: pem('operator.key'), agent: false };
+    const ask = (path: string) => statusOf(open.address.replace('0.0.0.0', '127.0.0.1'), path, {}, operator);
+    writeFileSync(join(dir, 'denied.txt'), '# None\r\n', 'utf16le');
+    expect([await ask('/status'), await ask('/page')]).to.deep.equal([500, 500]);
+    writeFileSync(join(dir, 'denied.txt'), '# None\r\n');
+    expect([await ask('/status'), await ask('/page')]).to.deep.equal([200, 200]);
     await open.close();
   });
 
