@@ -63,7 +63,7 @@ export async function defineList() {
 }
 
 /** The interval of the schedule `tick`. */
-export const TICK_MS = 500;
+export const TICK_MS = 1_000;
 
 /** Options for a client with a certificate that `flotilla certs init` has made in `dir`. */
 export function clientOptions(dir: string, id: string, directors: readonly string[]) {

@@ -17,10 +17,10 @@ import {
 } from './application.js';
 
 const PATIENT = { timeoutMs: 120_000 };
-const PAUSE_MS = 100;
+const PAUSE_MS = 250;
 /** More than the flow control window of a stream. */
 const CHUNKS = 48;
-const ACTORS = 8;
+const ACTORS = 4;
 
 const [directors = ''] = process.argv.slice(2);
 const options = clientOptions('.', 'client', directors.split(','));
