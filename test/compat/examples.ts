@@ -6,7 +6,6 @@ import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative, resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { buildOf, LATEST_RELEASE, RELEASES } from './releases.js';
 
 /** The release's tests that run its examples, its README and the guides that a test follows. */
@@ -48,12 +47,12 @@ function stageRelease(): void {
 
   const { bin, exports } = readJson('package.json');
   symlinkSync(resolve(bin.flotilla), join(stage, 'dist/src/cli/main.js'));
-  const urlOf = (subpath: string): URL => pathToFileURL(exports[subpath].import.default);
+  const fileOf = (subpath: string): string => resolve(exports[subpath].import.default);
   for (const [subpath, file] of Object.entries<string>(readJson(join(dir, 'dist/package.json')).exports)) {
-    writeFileSync(join(stage, 'dist', file), `export * from '${urlOf(subpath)}';\n`);
+    writeFileSync(join(stage, 'dist', file), `export * from '${fileOf(subpath)}';\n`);
   }
   // A test helper imports this from the root. The type check shows that no example does.
-  const alias = `export { connectDirectors } from '${urlOf('./admin')}';\n`;
+  const alias = `export { connectDirectors } from '${fileOf('./admin')}';\n`;
   writeFileSync(join(stage, 'dist/src/index.js'), alias, { flag: 'a' });
 
   // Without `paths`, `flotilla-rpc` resolves through package.json to `lib`.
