@@ -87,7 +87,7 @@ export async function readInput(exchange: HttpExchange, format: Format): Promise
       return parseRequestJson(decodeText(Buffer.concat(chunks)) || '{}');
     }
     const messages: unknown[] = [];
-    for await (const message of decodeEnvelopes(wholeEnvelopes(exchange.body(), settings), settings)) {
+    for await (const message of decodeEnvelopes(wholeEnvelopes(exchange.body(), settings))) {
       if (messages.push(message) > 1) break;
     }
     // Connect and gRPC report a wrong number of messages as unimplemented.
@@ -103,7 +103,7 @@ export async function* readInputs(exchange: HttpExchange, format: Format): Async
   const { settings } = exchange;
   const chunks = readUpToLimit(exchange, settings.uploadBytesMax, 'upload');
   try {
-    if (format === 'connect') yield* decodeEnvelopes(uploadEnvelopes(exchange, chunks), settings);
+    if (format === 'connect') yield* decodeEnvelopes(uploadEnvelopes(exchange, chunks));
     else if (format === 'lines') yield* lines(chunks, settings);
     else yield* splitChunks(chunks);
   } catch (error) {
@@ -148,10 +148,7 @@ function wholeEnvelopes(chunks: AsyncIterable<Uint8Array>, settings: GatewaySett
   return readEnvelopes(chunks, (bytes) => checkSize(bytes, settings.messageBytesMax, 'message'));
 }
 
-async function* decodeEnvelopes(
-  envelopes: AsyncIterable<ConnectEnvelope>,
-  _settings: GatewaySettings,
-): AsyncGenerator<unknown> {
+async function* decodeEnvelopes(envelopes: AsyncIterable<ConnectEnvelope>): AsyncGenerator<unknown> {
   let number = 1;
   try {
     for await (const { flags, text } of envelopes) {

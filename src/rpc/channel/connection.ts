@@ -51,7 +51,7 @@ import {
   PROTOCOL_VERSIONS,
   parseHelloAck,
 } from '../wire/hello.js';
-import { DIALECT, type Dialect } from '../wire/marks.js';
+import type { Dialect } from '../wire/marks.js';
 import { countedBytes, decodeMessage, type EncodedMessage, encodeMessage } from '../wire/message.js';
 import { messageSize } from '../wire/packed-format.js';
 import { CallTable, ClientCall, type InFlightCall, watchSignals } from './call.js';
@@ -81,7 +81,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   lanes: ClientLanes | undefined;
   flow: FlowControl | undefined;
   ack: HelloAck | undefined;
-  /** Which marks the server decodes; `undefined` until its hello has arrived. */
+  /** What the server decodes; `undefined` until its hello has arrived. */
   dialect: Dialect | undefined;
   state: 'connecting' | 'early' | 'open' | 'closed' = 'connecting';
   /** The arrival time of the frames that are being read. */
@@ -190,7 +190,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
    * Sends a unary call. `settle` receives every failure, including an input that cannot be encoded.
    *
    * Returns the reason if the call has not started: its message is too large for a lane, its reply is likely to be, or
-   * it has to wait for the server's hello, on which its encoding depends.
+   * an earlier call waits for the server's hello.
    */
   start(
     method: MethodRef,
@@ -199,17 +199,14 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     deadlineMs: number,
     settle: Settle,
   ): 'needsStream' | 'largeReplyLikely' | 'needsHello' | undefined {
+    // It must not overtake a call that waits for the hello.
+    if (this.ack === undefined && this.hasWaitingCalls) return 'needsHello';
     let encoded: EncodedMessage;
     try {
       encoded = encodeFor(this, input, method, 'input');
     } catch (error) {
       settle.reject(operationErrorFrom(error));
       return undefined;
-    }
-    if (this.ack === undefined) {
-      // Later calls wait too, so that they do not overtake this one.
-      this.hasWaitingCalls ||= encoded.needs !== DIALECT.PLAIN;
-      if (this.hasWaitingCalls) return 'needsHello';
     }
     const sizeBytes = countedBytes(encoded);
     if (sizeBytes > LANE_PAYLOAD_MAX) return 'needsStream';
@@ -223,7 +220,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     return undefined;
   }
 
-  /** Whether a call must wait for the server's hello, because its `queueTimeoutMs` needs a feature. Later calls then wait too. */
+  /** Whether a call must wait for the server's hello, because its `queueTimeoutMs` needs a timestamp. Later calls then wait too. */
   holdsUntilHello(options: CallOptions | undefined): boolean {
     if (this.ack !== undefined || options?.queueBudget === undefined) return false;
     this.hasWaitingCalls = true;

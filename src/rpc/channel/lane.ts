@@ -146,7 +146,7 @@ export class ClientLanes {
   private readonly compression: CompressionPolicy;
   /** Until the server's hello has arrived, methods are called by name, without compression or a timestamp. */
   private readonly methodNumbers = new Map<string, number>();
-  /** Optional features may be used only after the server's hello. */
+  /** The server can relate timestamps to its own clock only after the hellos. */
   private hasHello = false;
   private readonly timestamps: TimestampClock;
   private cursor = 0;
@@ -233,7 +233,7 @@ export class ClientLanes {
     nowMs: number,
   ): void {
     const { algorithm, aboveBytes } = this.compression;
-    const isCompressed = this.hasHello && countedBytes(encoded) > compressAboveBytes(options, aboveBytes);
+    const isCompressed = countedBytes(encoded) > compressAboveBytes(options, aboveBytes);
     const compressed = isCompressed ? compressMessage(encoded, algorithm) : undefined;
     const flags = compressed === undefined ? 0 : FLAG.COMPRESSED;
     const mark = this.begin(out, FRAME.REQUEST, flags, id, method, options, deadlineMs, nowMs);
@@ -256,16 +256,10 @@ export class ClientLanes {
     endFrame(out, this.begin(out, FRAME.OPEN, flags, id, method, options, deadlineMs, nowMs));
   }
 
-  /** How the messages of a call with its own stream are compressed. The call may begin before the server's hello. */
+  /** How the messages of a call with its own stream are compressed. */
   compressionOf({ definition }: MethodRef, options: CallOptions | undefined): Compression {
     const aboveBytes = compressAboveBytes(options, compressionOf(this.compression, definition).aboveBytes);
-    const hasHello = (): boolean => this.hasHello;
-    return {
-      algorithm: this.compression.algorithm,
-      get aboveBytes() {
-        return hasHello() ? aboveBytes : Number.POSITIVE_INFINITY;
-      },
-    };
+    return { algorithm: this.compression.algorithm, aboveBytes };
   }
 
   private begin(
@@ -280,7 +274,7 @@ export class ClientLanes {
   ): number {
     const number = this.methodNumbers.get(name);
     let headers = options === undefined ? undefined : headersWithKey(name, options);
-    if (options?.queueBudget !== undefined && this.hasHello) {
+    if (options?.queueBudget !== undefined) {
       headers = Object.assign({}, headers, { [QUEUE_HEADER]: options.queueBudget.header(nowMs) });
     }
     let flags = payloadFlags | (number === undefined ? FLAG.NAMED : 0) | (headers === undefined ? 0 : FLAG.HEADERS);

@@ -149,8 +149,8 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
   sendOnly(message: unknown): void {
     const { writer } = this;
     try {
-      if (!writer.write(message)) void writer.drained().then(() => writer.isClosed || this.sendOnly(message));
-      else if (writer.written === undefined) this.endSide();
+      writer.write(message);
+      if (writer.written === undefined) this.endSide();
       else
         writer.written.then(
           () => writer.isClosed || this.endSide(),

@@ -15,7 +15,7 @@ export interface NamedMethod {
 export interface MessageReceiver {
   /** The maximum size of a message that it accepts. */
   readonly messageBytesMax: number;
-  /** What it decodes; `undefined` until its hello has arrived. */
+  /** What it decodes. `undefined` for a server before its hello: it decodes all marks, but packing needs its size limit. */
   readonly dialect: Dialect | undefined;
 }
 
@@ -23,7 +23,7 @@ export interface MessageReceiver {
  * Encodes a value, or a result of {@link captureMessage}, for a receiver. The result is valid until the next encoding or
  * microtask.
  *
- * The size limit applies to a message as MessagePack, so that it does not depend on the receiver's release. A message is
+ * The size limit applies to a message as MessagePack, so that it does not depend on the receiver's features. A message is
  * therefore packed only if it is certain to be within the limit.
  *
  * @throws RpcError as {@link encodeMessage}

@@ -11,10 +11,11 @@ import {
 } from '../../../src/rpc/index.js';
 import { readErrorBody } from '../../../src/rpc/wire/error-body.js';
 import { FRAME, STREAM_KIND } from '../../../src/rpc/wire/frame.js';
-import { decodeMessage } from '../../../src/rpc/wire/message.js';
+import { dialectOf } from '../../../src/rpc/wire/hello.js';
+import { decodeMessage, encodeMessage } from '../../../src/rpc/wire/message.js';
 import { LateServer } from './late-server.js';
 import { frame, framesOf, hello, message, open, preamble, RawClient, type RawStream, request } from './raw-peer.js';
-import { collect, failureOf, onBothTransports } from './world.js';
+import { collect, onBothTransports } from './world.js';
 
 const Shelf = defineService('shelf', {
   ask: unary<unknown, unknown>({ idempotent: true }),
@@ -49,60 +50,17 @@ const PEERS = [
 ] as const;
 
 onBothTransports('values with marks from a client', (world) => {
-  for (const [peer, features, expected] of PEERS) {
-    it(`reach ${peer} in a form that it decodes, also in calls made before its hello`, async () => {
-      const server = new LateServer(world());
-      const shelf = serviceClient(Shelf, world().channel());
-      const callEachKind = (): void =>
-        void Promise.allSettled([
-          shelf.ask(SENT),
-          shelf.ask(SENT, { priority: 'bulk' }),
-          collect(shelf.feed(SENT)),
-          shelf.take([SENT, SENT]),
-          collect(shelf.talk([SENT])),
-        ]);
-      void shelf.ask('plain').catch(() => undefined);
-      callEachKind();
-      await world().until('the plain request', () => server.messages().length > 0);
-      expect(server.messages()).to.deep.equal(['plain']);
-      server.greet(features);
-      await world().until('the first calls', () => server.messages().length === 7);
-      callEachKind();
-      await world().until('the later calls', () => server.messages().length === 13);
-      expect(server.messages().filter((value) => value !== 'plain')).to.deep.equal(Array(12).fill(expected));
-    });
-  }
-
-  it('are not overtaken by later calls while they wait for the hello', async () => {
-    const Log = defineService('log', { add: unary<{ at: number; map?: Map<string, number> }, number>() });
-    const started: number[] = [];
-    world().serve(implement(Log, { add: ({ at }) => started.push(at) }));
-    const { add } = serviceClient(Log, world().channel());
-    await world().run(Promise.all([add({ at: 1, map: new Map([['a', 1]]) }), add({ at: 2 }), add({ at: 3 })]));
-    expect(started).to.deep.equal([1, 2, 3]);
-  });
-
-  it('wait for the hello only until the deadline', async () => {
-    new LateServer(world());
-    const shelf = serviceClient(Shelf, world().channel());
-    const options = { timeoutMs: 300 };
-    const errors = await world().run(
-      Promise.all(
-        [shelf.ask(SENT, options), collect(shelf.feed(SENT, options)), shelf.take([SENT], options)].map(failureOf),
-      ),
-    );
-    for (const error of errors) expect(error).to.include({ reason: 'DEADLINE' });
-    expect(errors[0]).to.include({ maybeExecuted: false });
-  });
-
-  it('fail with the path to a Map whose keys the peer cannot decode', async () => {
+  it('are sent whole in each kind of call, without a wait for the hello', async () => {
     const server = new LateServer(world());
-    const failure = failureOf(serviceClient(Shelf, world().channel()).ask({ byDay: new Map([[new Date(0), 1]]) }));
-    await world().until('the hello', () => server.streams.length > 0);
-    server.greet([]);
-    const error = await world().run(failure);
-    expect(error).to.include({ reason: 'INPUT_INVALID', maybeExecuted: false });
-    expect(error.message).to.match(/^input\.byDay is a Map .* `collections`/);
+    const shelf = serviceClient(Shelf, world().channel());
+    void Promise.allSettled([
+      shelf.ask(SENT),
+      collect(shelf.feed(SENT)),
+      shelf.take([SENT]),
+      collect(shelf.talk([SENT])),
+    ]);
+    await world().until('the calls', () => server.messages().length === 4);
+    expect(server.messages()).to.deep.equal(Array(4).fill(SENT));
   });
 });
 
@@ -136,3 +94,12 @@ function answers({ data }: RawStream): unknown[] {
       : decodeMessage(body, type === FRAME.REPLY ? 2 : 0, body.length),
   );
 }
+
+describe('a Map whose keys a client without features cannot decode', () => {
+  it('is rejected with its path', () => {
+    const output = { byDay: new Map([[new Date(0), 1]]) };
+    expect(() => encodeMessage(output, 'output', dialectOf({ features: [] }))).to.throw(
+      /^output\.byDay is a Map .* `collections`/,
+    );
+  });
+});

@@ -26,7 +26,7 @@ const NEW = ['typed-arrays', 'packed'];
 
 const CASES = [
   ['are packed for a peer with the feature', Shelf, NEW, true],
-  ['are not packed for version 0.5.0', Shelf, OLD, false],
+  ['are not packed for a peer without the feature', Shelf, OLD, false],
   ['are not packed for Flotilla’s own methods', Internal, NEW, false],
 ] as const;
 
@@ -41,15 +41,14 @@ onBothTransports('the format of messages', (world) => {
   for (const [title, service, features, isPacked] of CASES) {
     it(`inputs ${title}, and do not wait for the hello`, async () => {
       const server = new LateServer(world());
-      const shelf = serviceClient(service, world().channel());
+      const channel = world().channel();
+      const shelf = serviceClient(service, channel);
       void shelf.ask(VALUE).catch(() => undefined);
       await world().until('the early request', () => server.payloads().length === 1);
       expectPayloads(server.payloads(), false);
 
-      // A `Set` is sent only after the hello.
-      void shelf.ask(new Set()).catch(() => undefined);
       server.greet(features);
-      await world().until('the hello', () => server.payloads().length === 2);
+      await world().until('the hello', () => channel.hello !== undefined);
       void Promise.allSettled([
         shelf.ask(VALUE),
         shelf.ask(VALUE, { priority: 'bulk' }),
@@ -57,7 +56,7 @@ onBothTransports('the format of messages', (world) => {
         collect(shelf.talk([VALUE])),
         collect(shelf.talk([VALUE].values())),
       ]);
-      await world().until('the later calls', () => server.payloads().length === 7);
+      await world().until('the later calls', () => server.payloads().length === 6);
       const expected = isPacked ? packed(VALUE) : message(VALUE);
       expect(server.payloads().filter((payload) => payload.equals(expected))).to.have.length(isPacked ? 5 : 6);
     });

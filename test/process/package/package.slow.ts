@@ -467,9 +467,3 @@ describe('the npm package', () => {
     await expectListed(installed);
   });
 });
-
-function _exportedNames(path: string): string[] {
-  return [...read(path).matchAll(/^export (?:type )?\{([^}]*)\}/gm)].flatMap(
-    ([, list = '']) => list.match(/\w+(?=,|\s*$)/g) ?? [],
-  );
-}
