@@ -8,10 +8,10 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { bundle } from './bundle.mjs';
+import { COMMON_JS_FILES } from './bundled-common-js.mjs';
 import { addCommonJs } from './common-js.mjs';
 import { fingerprint } from './fingerprint.mjs';
 import { noticesOf } from './notices.mjs';
-import { PROTOBUFJS_FILES } from './protobufjs.mjs';
 
 const root = join(fileURLToPath(import.meta.url), '../../..');
 const lib = join(root, 'lib');
@@ -23,7 +23,7 @@ const stamp = join(root, 'dist/lib.sha256');
 const stamped = ['dist/src', 'scripts/package', 'package.json', 'package-lock.json', 'src/index.ts', 'lib'];
 // The installed versions of the bundled packages may lag behind the lockfile.
 stamped.push(
-  ...['koffi', 'protobufjs', '@matrixai/quic', 'valibot', 'fastest-levenshtein'].map(
+  ...['koffi', 'protobufjs', 'denque', '@matrixai/quic', 'valibot', 'fastest-levenshtein'].map(
     (name) => `node_modules/${name}/package.json`,
   ),
 );
@@ -45,7 +45,7 @@ const commonJs = await addCommonJs(root);
 await typesWritten;
 
 const inputs = [...modules, ...commonJs].flatMap(({ moduleIds }) => moduleIds);
-inputs.push(...PROTOBUFJS_FILES);
+inputs.push(...COMMON_JS_FILES);
 // The declarations include this package's types.
 inputs.push(fileURLToPath(import.meta.resolve('@standard-schema/spec')));
 writeFileSync(join(lib, 'LICENSES.txt'), `${noticesOf(inputs)}\n`);

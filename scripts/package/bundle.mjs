@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { transform } from 'esbuild';
 import { rollup } from 'rollup';
+import { bundledCommonJs, COMMON_JS_NAMES } from './bundled-common-js.mjs';
 import { ENTRIES } from './entries.mjs';
-import { protobufjs } from './protobufjs.mjs';
 
 /**
  * Writes the modules of the npm package to `lib`: the entry points, the command and the handler runner, with their common parts in
@@ -23,12 +23,12 @@ export async function bundle(root, dependencies) {
     'handler-main': 'src/worker/threads/handler-main',
   };
   const input = Object.fromEntries(Object.entries(entries).map(([name, path]) => [name, compiled(path)]));
-  const external = dependencies.filter((name) => !BUNDLED.has(name));
+  const external = dependencies.filter((name) => !BUNDLED.has(name) && !COMMON_JS_NAMES.includes(name));
   const options = {
     external: (id) => id.startsWith('node:') || external.some((name) => id === name || id.startsWith(`${name}/`)),
-    plugins: [koffiLoader(root), protobufjs, bundledPackages, readSourceMaps, compact],
-    // Importing a folder's index must not load the modules whose exports are unused, or the queue that `base` re-exports.
-    treeshake: { moduleSideEffects: (id) => !id.startsWith(join(root, 'dist')) && id !== 'denque' },
+    plugins: [koffiLoader(root), bundledCommonJs, bundledPackages, readSourceMaps, compact],
+    // Importing a folder's index must not load the modules whose exports are unused.
+    treeshake: { moduleSideEffects: (id) => !id.startsWith(join(root, 'dist')) },
     onwarn: (warning) => {
       throw new Error(warning.message);
     },
