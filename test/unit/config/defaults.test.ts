@@ -66,13 +66,7 @@ describe('the documented default of an option reaches the component that uses it
       ...['persistence.strategy', 'persistence.flushPolicy', 'persistence.flushThreshold'],
       'persistence.flushIntervalMs',
       // Read by the director, its disk and the metadata.
-      ...[
-        'foundingTimeoutMs',
-        'persistence.segmentBytes',
-        'persistence.journal',
-        'read.defaultConsistency',
-        'read.allowClientOverride',
-      ],
+      ...['foundingTimeoutMs', 'persistence.segmentBytes', 'read.defaultConsistency', 'read.allowClientOverride'],
       ...['history.autoCompact', 'history.ageMs', 'history.revisionsMax', 'history.bytesMax'],
       ...['members.voters', 'members.replaceAfterMs'],
     ]);

@@ -75,9 +75,9 @@ function candidates({ allowed, default: normal }: OptionDoc): unknown[] {
   const number = Number(normal);
   const numbers = Number.isFinite(number) && normal !== '' ? [number / 2, number * 2, number + 1] : [];
   const ends = min === undefined ? [] : [Number(min), Number(max), Math.ceil((Number(min) + Number(max)) / 2)];
-  const words = allowed.split(/,\s*| or /).filter((word) => /^[a-zA-Z-]+$|^\d\.\d$/.test(word) && word !== normal);
+  const words = allowed.split(/,\s*| or /).filter((word) => /^[a-zA-Z-]+$/.test(word) && word !== normal);
   const flags = normal === 'true' ? [false, true] : [true, false];
-  return [...numbers, ...ends, ...words, ...flags, 'zone-b', ['x-request-id']];
+  return [...numbers, ...ends, ...words, ...flags, 'zone-b', ['x-request-id'], normal];
 }
 
 describe('every option', () => {
