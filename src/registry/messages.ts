@@ -2,7 +2,7 @@ import * as v from 'valibot';
 import { LIMITS, type NodeId } from '../base/index.js';
 import { checkReply } from '../rpc/index.js';
 import { CHANGE_KIND, REMOVAL_CAUSES } from './compact-format.js';
-import type { WorkerRecord } from './worker-record.js';
+import type { LapsedWorker, RegistryChange, WorkerRecord } from './worker-record.js';
 
 /**
  * The messages of `flotilla.registry`. What peers send is decoded here, once. The limits keep a single worker from
@@ -50,14 +50,18 @@ export const methodsSchema = v.pipe(v.array(methodSchema), v.maxLength(LIMITS.wo
 
 const keyEntries = { id: nodeIdSchema, instance: instanceSchema };
 
+const conditionEntries = {
+  version: v.optional(v.pipe(v.string(), v.maxLength(64))),
+  unready: v.optional(v.pipe(v.string(), v.maxLength(LIMITS.unreadyReasonCharsMax))),
+};
+
 const registrationEntries = {
   ...keyEntries,
   address: v.object({ host: hostSchema, port: portSchema }),
   bulkPort: v.optional(portSchema),
   tags: tagsSchema,
   methods: methodsSchema,
-  version: v.optional(v.pipe(v.string(), v.maxLength(64))),
-  unready: v.optional(v.pipe(v.string(), v.maxLength(LIMITS.unreadyReasonCharsMax))),
+  ...conditionEntries,
 };
 
 const renewalEntries = {
@@ -148,38 +152,8 @@ const setStateReplySchema = v.object({
   lagMs: v.optional(durationSchema),
 });
 
-const recordSchema = v.object({
-  ...registrationEntries,
-  state: stateSchema,
-  leaseMs: durationSchema,
-  revision: countSchema,
-});
-
-const workerSchema = v.pipe(
-  recordSchema,
-  v.transform((worker): WorkerRecord => ({ ...worker, bulkPort: worker.bulkPort })),
-);
-
-const changeSchema = v.variant('type', [
-  v.object({ type: v.literal('put'), revision: countSchema, worker: workerSchema }),
-  v.object({
-    type: v.literal('removed'),
-    revision: countSchema,
-    ...keyEntries,
-    cause: v.picklist(REMOVAL_CAUSES),
-  }),
-]);
-
 /** The fields of a record that have no place of their own in a row. */
-export const statusSchema = v.omit(recordSchema, [
-  'revision',
-  'id',
-  'instance',
-  'address',
-  'bulkPort',
-  'methods',
-  'tags',
-]);
+export const statusSchema = v.object({ ...conditionEntries, state: stateSchema, leaseMs: durationSchema });
 
 /** A value or its index in a table. `WatchDecoder` has the tables, and validates it. */
 const sharedSchema = v.unknown();
@@ -226,10 +200,6 @@ const watchStartEntries = {
   directors: v.optional(directorsSchema),
 };
 
-const workersSchema = v.pipe(v.array(workerSchema), v.readonly());
-
-const lapsedSchema = v.pipe(v.array(v.object({ worker: workerSchema, agoMs: durationSchema })), v.readonly());
-
 const busyWorkerSchema = v.object({
   id: nodeIdSchema,
   methods: v.pipe(v.array(countSchema), v.maxLength(LIMITS.workerMethodsMax), v.readonly()),
@@ -247,37 +217,28 @@ const livenessEntries = {
   busy: v.exactOptional(v.pipe(v.array(busyWorkerSchema), v.maxLength(UNHEALTHY_MAX), v.readonly())),
 };
 
+/** The messages of a compact watch, except changes. Flotilla's client asks for no other kind of watch. */
 const watchMessageSchema = v.variant('type', [
   /** The deny list, unless it is empty. It comes first, so that the client cannot call a worker before it has the list. */
   v.object({ type: v.literal('denied'), fingerprints: v.pipe(v.array(v.string()), v.readonly()) }),
   /** The whole registry at `revision`, in one or more messages. All but the last have `more`. */
   v.object({
-    type: v.literal('snapshot'),
-    ...watchStartEntries,
-    workers: workersSchema,
-    /** Workers whose leases have expired recently, and that have not registered again. */
-    lapsed: v.exactOptional(lapsedSchema),
-    more: v.boolean(),
-  }),
-  /** The same in a compact watch. */
-  v.object({
     type: v.literal('compactSnapshot'),
     ...watchStartEntries,
     workers: rowsOf(rowSchema),
+    /** Workers whose leases have expired recently, and that have not registered again. */
     lapsed: rowsOf(v.object({ worker: rowSchema, agoMs: durationSchema })),
     more: v.boolean(),
   }),
   /** The director continues from the requested position: the changes after it follow. */
   v.object({ type: v.literal('resumed'), ...watchStartEntries }),
-  /** Changes in revision order. All changes of one revision are in the same message. */
-  v.object({ type: v.literal('changes'), changes: v.pipe(v.array(changeSchema), v.readonly()) }),
   /** All changes up to `revision` have been sent. */
   v.object({ type: v.literal('heartbeat'), revision: countSchema }),
   /** The directors of the cluster have changed. */
   v.object({ type: v.literal('directors'), directors: directorsSchema }),
   /** All workers that the failure detector currently considers suspected or failed. Any other worker is alive. */
   v.object({ type: v.literal('liveness'), ...livenessEntries }),
-  /** In a compact watch, the workers whose liveness has changed. Any other worker keeps its state. */
+  /** The workers whose liveness has changed. Any other worker keeps its state. */
   v.object({ type: v.literal('livenessChanges'), alive: idsSchema, ...livenessEntries }),
 ]);
 
@@ -293,14 +254,28 @@ export type LeaseReply = v.InferOutput<typeof leaseReplySchema>;
 export type SetStateReply = v.InferOutput<typeof setStateReplySchema>;
 export type WorkerRow = v.InferOutput<typeof rowSchema>;
 export type CompactChange = v.InferOutput<typeof compactChangeSchema>;
-/** A message of a watch as it is sent. Compact changes are a bare list, because most messages have only one. */
-export type EncodedWatchMessage = v.InferOutput<typeof watchMessageSchema> | CompactChange[];
-/** A message of a watch with complete records. */
-export type WatchMessage = Exclude<EncodedWatchMessage, CompactChange[] | { type: 'compactSnapshot' }>;
-export type SnapshotMessage = Extract<WatchMessage, { type: 'snapshot' }>;
+/** Changes are a bare list, because most messages have only one. */
+type CompactMessage = v.InferOutput<typeof watchMessageSchema> | CompactChange[];
+type CompactSnapshot = Extract<CompactMessage, { type: 'compactSnapshot' }>;
+
+export interface SnapshotMessage extends Omit<CompactSnapshot, 'type' | 'workers' | 'lapsed'> {
+  readonly type: 'snapshot';
+  readonly workers: readonly WorkerRecord[];
+  readonly lapsed?: readonly LapsedWorker[];
+}
+
+/** A message with complete records: as a plain watch sends it, and as `WatchDecoder` expands a compact one. */
+export type WatchMessage =
+  | Exclude<CompactMessage, CompactChange[] | CompactSnapshot>
+  | SnapshotMessage
+  /** Changes in revision order. All changes of one revision are in the same message. */
+  | { readonly type: 'changes'; readonly changes: readonly RegistryChange[] };
+
+/** A message of a watch as it is sent. */
+export type EncodedWatchMessage = CompactMessage | WatchMessage;
 
 /** @throws RpcError `PEER_VIOLATION` */
-export function decodeWatchMessage(message: unknown): EncodedWatchMessage {
+export function decodeWatchMessage(message: unknown): CompactMessage {
   if (Array.isArray(message)) return checkWatchValue(compactChangesSchema, message);
   // A newer director may send types that this version does not know. They still show that it is alive.
   const type = (message as { readonly type?: unknown } | null | undefined)?.type;

@@ -19,12 +19,9 @@ const DECODERS: readonly ((message: unknown) => unknown)[] = [
 export function seeds(): Uint8Array[] {
   const methods = [{ name: 'a.b', kind: 'unary', idempotent: true }];
   const self = { id: 'w1', instance: 'i', address: { host: 'h', port: 1 }, tags: { zone: 'a' }, methods };
-  const worker = { ...self, state: 'active', leaseMs: 3_000, revision: 2 };
   const start = { epoch: 'e', revision: 2, settledInMs: 0, heartbeatMs: 1_000, directors: ['h:2'] };
   const row = [2, 'w1', 'i', 'h', 1, null, methods, self.tags, { state: 'active', leaseMs: 3_000 }];
   const messages: readonly (readonly [number, object])[] = [
-    [0, { type: 'snapshot', ...start, workers: [worker], more: false }],
-    [0, { type: 'changes', changes: [{ type: 'put', revision: 3, worker }] }],
     [0, { type: 'liveness', suspected: ['w1'], failed: [] }],
     [0, { type: 'compactSnapshot', ...start, workers: [row], lapsed: [], more: false }],
     [

@@ -6,12 +6,13 @@ import { settle } from '../../support/settle.js';
 import { errorOf, type FakeChannel, FakeCluster } from './fake-cluster.js';
 
 const SNAPSHOT = {
-  type: 'snapshot',
+  type: 'compactSnapshot',
   epoch: 'e',
   revision: 0,
   settledInMs: 0,
   heartbeatMs: 3_600_000,
   workers: [],
+  lapsed: [],
   more: false,
 };
 const DONE = { groups: [{ group: 0, index: 7 }] };

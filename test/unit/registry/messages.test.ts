@@ -3,24 +3,20 @@ import fc from 'fast-check';
 import { RpcError } from '../../../src/base/index.js';
 import { decodeLeaseReply, decodeWatchMessage } from '../../../src/registry/messages.js';
 
-const WORKER = {
-  id: 'w1',
-  instance: 'i1',
-  address: { host: '127.0.0.1', port: 7 },
-  tags: { zone: 'a' },
-  methods: [{ name: 'a.b', kind: 'unary', idempotent: true }],
-  state: 'active',
-  leaseMs: 3_000,
-  revision: 4,
-};
+const METHODS = [{ name: 'a.b', kind: 'unary', idempotent: true }];
+
+function rowOf({ id = 'w1', host = '127.0.0.1', port = 7 } = {}): unknown[] {
+  return [4, id, 'i1', host, port, null, METHODS, { zone: 'a' }, { state: 'active', leaseMs: 3_000 }];
+}
 
 const SNAPSHOT = {
-  type: 'snapshot',
+  type: 'compactSnapshot',
   epoch: 'e',
   revision: 4,
   settledInMs: 0,
   heartbeatMs: 500,
-  workers: [WORKER],
+  workers: [rowOf()],
+  lapsed: [],
   more: false,
 };
 
@@ -35,8 +31,7 @@ function reasonOf(decode: () => unknown): string {
 
 describe('registry messages', () => {
   it('are decoded to what was sent, without unknown fields', () => {
-    const message = decodeWatchMessage({ ...SNAPSHOT, workers: [{ ...WORKER, colour: 'red' }], more: false, extra: 1 });
-    expect(message).to.deep.equal({ ...SNAPSHOT, workers: [{ ...WORKER, bulkPort: undefined }] });
+    expect(decodeWatchMessage({ ...SNAPSHOT, extra: 1 })).to.deep.equal(SNAPSHOT);
   });
 
   it('have the directors of the cluster, if they are known', () => {
@@ -64,10 +59,10 @@ describe('registry messages', () => {
     for (const wrong of [
       { ...SNAPSHOT, heartbeatMs: 0 },
       { ...SNAPSHOT, revision: -1 },
-      { ...SNAPSHOT, workers: [{ ...WORKER, id: '../etc' }] },
-      { ...SNAPSHOT, workers: [{ ...WORKER, address: { host: '', port: 7 } }] },
-      { ...SNAPSHOT, workers: [{ ...WORKER, address: { host: 'h', port: 70_000 } }] },
-      { type: 'changes', changes: [{ type: 'moved' }] },
+      { ...SNAPSHOT, workers: [rowOf({ id: '../etc' })] },
+      { ...SNAPSHOT, workers: [rowOf({ host: '' })] },
+      { ...SNAPSHOT, workers: [rowOf({ port: 70_000 })] },
+      [[3, rowOf()]],
       { type: 'heartbeat' },
       { type: 7 },
       null,
