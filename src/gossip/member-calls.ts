@@ -290,12 +290,13 @@ export async function fetchGossipSecrets(options: FetchSecretsOptions): Promise<
 
 function checkSecrets(answer: unknown): GossipSecrets {
   const { clusterId, keys, observed } = (answer ?? {}) as Readonly<Record<string, unknown>>;
-  const isWellFormed = typeof clusterId === 'string' && Array.isArray(keys) && keys.length > 0;
+  const isWellFormed =
+    typeof clusterId === 'string' && typeof observed === 'string' && Array.isArray(keys) && keys.length > 0;
   if (!isWellFormed || !keys.every((key) => key instanceof Uint8Array && key.length === KEY_BYTES)) {
-    throw RpcError.of('PEER_VIOLATION', 'the reply lacks the cluster id or the gossip keys');
+    throw RpcError.of('PEER_VIOLATION', 'the reply lacks the cluster id, the gossip keys or the observed address');
   }
   const copies = keys.map((key: Uint8Array) => key.slice());
-  return { clusterId, keys: copies, ...(typeof observed === 'string' ? { observed } : {}) };
+  return { clusterId, keys: copies, observed };
 }
 
 const SECRETS = methodRef(GossipService, 'secrets');

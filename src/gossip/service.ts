@@ -9,7 +9,7 @@ export interface GossipSecrets {
    * `HOST:PORT` from which the caller's connection came. A node that listens on all interfaces learns its address from
    * it.
    */
-  readonly observed?: string | undefined;
+  readonly observed: string;
 }
 
 /**

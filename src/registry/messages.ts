@@ -133,12 +133,12 @@ const ticketKeySchema = v.custom<Uint8Array>((key) => key instanceof Uint8Array 
 /** `HOST:PORT` of every director of the cluster, so that a node that was started with one of them learns the others. */
 const directorsSchema = v.pipe(v.array(v.pipe(v.string(), v.maxLength(300))), v.maxLength(64), v.readonly());
 
-/** The answer to `register` and `renew`. */
+/** The answer to `register` and `renew` with a `renewRatio`, which Flotilla's workers always send. */
 const leaseReplySchema = v.object({
   /** How long the lease lasts without a renewal, in milliseconds. */
   leaseMs: v.pipe(v.number(), v.finite(), v.minValue(1)),
-  /** The time until the worker's next round of renewals. Missing if the request has no `renewRatio`. */
-  renewInMs: v.optional(durationSchema),
+  /** The time until the worker's next round of renewals. */
+  renewInMs: durationSchema,
   /** The 48-byte key that encrypts session tickets. Missing when the worker already has the current key. */
   ticketKey: v.optional(v.object({ id: ticketKeyIdSchema, key: ticketKeySchema })),
   /** Missing while the director does not know them. */
@@ -250,7 +250,8 @@ export type SetStateRequest = v.InferOutput<typeof setStateRequestSchema>;
 export type WorkerKeyRequest = v.InferOutput<typeof workerKeySchema>;
 export type ClientReport = v.InferOutput<typeof clientReportSchema>;
 export type WatchRequest = v.InferOutput<typeof watchRequestSchema>;
-export type LeaseReply = v.InferOutput<typeof leaseReplySchema>;
+/** A request without `renewRatio` gets no `renewInMs`. */
+export type LeaseReply = Omit<v.InferOutput<typeof leaseReplySchema>, 'renewInMs'> & { readonly renewInMs?: number };
 export type SetStateReply = v.InferOutput<typeof setStateReplySchema>;
 export type WorkerRow = v.InferOutput<typeof rowSchema>;
 export type CompactChange = v.InferOutput<typeof compactChangeSchema>;
@@ -294,6 +295,6 @@ export function decodeSetStateReply(message: unknown): SetStateReply {
 }
 
 /** @throws RpcError `PEER_VIOLATION` */
-export function decodeLeaseReply(message: unknown): LeaseReply {
+export function decodeLeaseReply(message: unknown): v.InferOutput<typeof leaseReplySchema> {
   return checkReply(leaseReplySchema, message, 'the director sent a malformed registration reply');
 }

@@ -33,7 +33,7 @@ export function seeds(): Uint8Array[] {
       ],
     ],
     [0, { type: 'livenessChanges', alive: ['w1'], suspected: [], failed: [] }],
-    [1, { leaseMs: 3_000, ticketKey: { id: 'k', key: new Uint8Array(48) }, gossipKeysVersion: 1 }],
+    [1, { leaseMs: 3_000, renewInMs: 1_000, ticketKey: { id: 'k', key: new Uint8Array(48) }, gossipKeysVersion: 1 }],
     [2, self],
     [3, { missing: [{ method: 'a.b', calls: 1 }], ejected: ['w1'] }],
     [4, { rules: [{ who: 'client:a*', rights: ['read:a/*'] }], denied: ['ab'.repeat(32)] }],

@@ -20,6 +20,8 @@ const SNAPSHOT = {
   more: false,
 };
 
+const LEASE = { leaseMs: 1, renewInMs: 0 };
+
 function reasonOf(decode: () => unknown): string {
   try {
     decode();
@@ -43,9 +45,9 @@ describe('registry messages', () => {
     ]) {
       expect(decodeWatchMessage(message)).to.have.deep.property('directors', directors);
     }
-    expect(decodeLeaseReply({ leaseMs: 1, directors })).to.deep.equal({ leaseMs: 1, directors });
+    expect(decodeLeaseReply({ ...LEASE, directors })).to.deep.equal({ ...LEASE, directors });
     const tooMany = Array.from({ length: 65 }, () => 'a:1');
-    expect(reasonOf(() => decodeLeaseReply({ leaseMs: 1, directors: tooMany }))).to.equal('PEER_VIOLATION');
+    expect(reasonOf(() => decodeLeaseReply({ ...LEASE, directors: tooMany }))).to.equal('PEER_VIOLATION');
     expect(reasonOf(() => decodeWatchMessage({ type: 'directors', directors: ['a'.repeat(301)] }))).to.equal(
       'PEER_VIOLATION',
     );
@@ -73,9 +75,10 @@ describe('registry messages', () => {
         JSON.stringify(wrong),
       ).to.equal('PEER_VIOLATION');
     }
-    expect(reasonOf(() => decodeLeaseReply({ leaseMs: 0 }))).to.equal('PEER_VIOLATION');
+    expect(reasonOf(() => decodeLeaseReply({ ...LEASE, leaseMs: 0 }))).to.equal('PEER_VIOLATION');
+    expect(reasonOf(() => decodeLeaseReply({ leaseMs: 1 }))).to.equal('PEER_VIOLATION');
     const short = { id: 'k', key: new Uint8Array(47) };
-    expect(reasonOf(() => decodeLeaseReply({ leaseMs: 1, ticketKey: short }))).to.equal('PEER_VIOLATION');
+    expect(reasonOf(() => decodeLeaseReply({ ...LEASE, ticketKey: short }))).to.equal('PEER_VIOLATION');
   });
 
   it('never throw anything else, whatever a peer sends', () => {
@@ -85,7 +88,7 @@ describe('registry messages', () => {
         for (const message of messages) {
           expect(reasonOf(() => decodeWatchMessage(message))).to.be.oneOf(['decoded', 'PEER_VIOLATION']);
         }
-        expect(reasonOf(() => decodeLeaseReply({ leaseMs: other, ticketKey: anything }))).to.be.oneOf([
+        expect(reasonOf(() => decodeLeaseReply({ ...LEASE, leaseMs: other, ticketKey: anything }))).to.be.oneOf([
           'decoded',
           'PEER_VIOLATION',
         ]);
