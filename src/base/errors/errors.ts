@@ -199,7 +199,7 @@ function originOfCopy(original: RpcError, copy: RpcError): ErrorOrigin | undefin
   return isInternal ? 'cluster' : origin;
 }
 
-/** Infers the origin of an error from a source that records none: a stored job, or an ERROR frame without `origin`. */
+/** Infers the origin of the error of a stored job, whose record has none. */
 export function originOfUnmarked(error: Pick<RpcError, 'reason' | 'message'>): ErrorOrigin | undefined {
   if (error.reason !== 'INPUT_INVALID') return undefined;
   return isSchemaMismatch(error) ? 'schema' : 'handler';

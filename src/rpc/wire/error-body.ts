@@ -10,7 +10,6 @@ import {
   isRecord,
   LIMITS,
   loggedFailureOf,
-  originOfUnmarked,
   RPC_CODES,
   RPC_REASONS,
   RpcError,
@@ -49,7 +48,7 @@ export function readErrorBody(
       ...loggedFailureOf(fields),
     });
     setRejectedInput(error, fields.rejectedInput);
-    return asOperationError(setOrigin(error, wireOrigin(origin) ?? originOfUnmarked(error)));
+    return asOperationError(setOrigin(error, wireOrigin(origin)));
   } catch {
     return new RpcError(code, 'the peer’s error message cannot be decoded', { reason: 'PEER_VIOLATION' });
   }

@@ -35,7 +35,7 @@ export function writeErrorBody(
  */
 function encodeError(error: RpcError, dialect: Dialect, headers: Headers | undefined): EncodedMessage {
   const { message, details } = error;
-  // The wire protocol takes a rejected input without an origin for a handler's rejection, but this one is the server's own.
+  // A handler's rejection has an origin already, so this one is the server's own.
   const origin = wireOrigin(originOf(error)) ?? (error.reason === 'INPUT_INVALID' ? 'schema' : undefined);
   const rejectedInput = rejectedInputOf(error);
   const fields = {

@@ -8,8 +8,6 @@ import {
   RpcError,
 } from '../../../../src/base/index.js';
 import { errorForCaller } from '../../../../src/rpc/channel/owned-stream.js';
-import { readErrorBody } from '../../../../src/rpc/wire/error-body.js';
-import { encodeMessage } from '../../../../src/rpc/wire/message.js';
 import { errorOfHandler as told } from '../../../support/handler-error.js';
 
 describe('the error of a handler', () => {
@@ -68,16 +66,6 @@ describe('the error of a handler', () => {
       expect(told(caught).maybeExecuted, reason).to.equal(true);
       expect(isInternalError(told(caught)), reason).to.equal(false);
     }
-  });
-
-  it('without an origin is internal if its schema has rejected the input, and not if its handler has', () => {
-    const isHidden = (message: string): boolean => {
-      const { bytes, start, end } = encodeMessage({ reason: 'INPUT_INVALID', message }, 'error');
-      const body = Buffer.concat([Buffer.of(0, 0, 3), bytes.subarray(start, end)]);
-      return isInternalError(told(readErrorBody(body, 0, body.length)));
-    };
-    expect(isHidden('row 3 is bad')).to.equal(false);
-    expect(isHidden('the input does not match its schema: received "secret"')).to.equal(true);
   });
 
   it('of a forwarded request is passed on by the framework’s own handlers', () => {
