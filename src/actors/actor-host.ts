@@ -141,7 +141,7 @@ export class ActorHost implements Attachment, ShardHost {
     // Keys with lone surrogates would share their UTF-8 form, and so their state.
     if (key === '' || key.length > KEY_CHARS_MAX || /\p{Cs}/u.test(key)) throw badKey(context);
     // No other worker can take an actor whose shard streams hold here, or that a closing shard is waiting for.
-    if (this.worker.unready?.() !== undefined && shard.isOpen && shard.streamCount === 0) {
+    if (this.worker.unready() !== undefined && shard.isOpen && shard.streamCount === 0) {
       this.membership?.offer(shard);
       throw this.redirection(number, context);
     }
@@ -189,7 +189,7 @@ export class ActorHost implements Attachment, ShardHost {
     const owner = isCurrent ? membership.owners.claims.get(shard)?.worker : undefined;
     const worker = owner === this.worker.id ? undefined : owner;
     let why = worker === undefined ? 'is changing its owner' : `belongs to worker ${worker}`;
-    const unready = this.worker.unready?.();
+    const unready = this.worker.unready();
     if (worker === undefined && unready !== undefined) why += `; worker ${this.worker.id} is not ready: ${unready}`;
     if (!isCurrent)
       why = `is unknown to worker ${this.worker.id}, which has no lease (${problem?.message ?? 'it is waiting for the directors'})`;
@@ -286,7 +286,7 @@ export class ActorHost implements Attachment, ShardHost {
       }
     }
     // An unready worker releases each shard when its last actor is gone.
-    if (this.worker.unready?.() !== undefined) this.membership?.wake();
+    if (this.worker.unready() !== undefined) this.membership?.wake();
     const tickMs = Math.min(TICK_MS_MAX, idleMs / 2, handlerTimeoutMs / 4);
     this.timer = clock.setTimer(tickMs, () => this.tick(), { unref: true });
   }

@@ -133,7 +133,7 @@ export async function askWaiters(
   timeoutMs: number,
 ): Promise<TurnWaiters[]> {
   const method = methodRef(serviceOf(type), 'waiters');
-  return ((await worker.askWorker?.(instance, method, turnIds, timeoutMs)) ?? []) as TurnWaiters[];
+  return (await worker.askWorker(instance, method, turnIds, timeoutMs)) as TurnWaiters[];
 }
 
 /** The name has a digest of the type, because the type itself may use up the length of a method name. */

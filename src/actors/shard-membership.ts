@@ -139,7 +139,7 @@ export class ShardMembership {
   }
 
   private get isUnready(): boolean {
-    return this.host.worker.unready?.() !== undefined;
+    return this.host.worker.unready() !== undefined;
   }
 
   /** A lease that allows for a debugger would block the actors for minutes after each restart of a worker. */

@@ -86,7 +86,7 @@ export class ScheduleRunner implements Attachment {
   }
 
   private get isUnready(): boolean {
-    return this.host.unready?.() !== undefined;
+    return this.host.unready() !== undefined;
   }
 
   private async runLoop(): Promise<void> {

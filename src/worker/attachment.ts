@@ -26,13 +26,13 @@ export interface WorkerHost {
    */
   client(): Promise<ClusterClient>;
   /** The option `rpc.loadShedding`. @internal */
-  readonly loadShedding?: boolean | undefined;
+  readonly loadShedding: boolean;
   /** How long the worker may pause before directors or clients treat it as failed. @internal */
-  readonly toleratedPauseMs?: number;
+  readonly toleratedPauseMs: number;
   /** Why the worker takes no new work; `undefined` while it is ready. @internal */
-  unready?(): string | undefined;
+  unready(): string | undefined;
   /** Calls the `internalService` of a registered worker. @internal */
-  askWorker?(instance: string, method: MethodRef, input: unknown, timeoutMs: number): Promise<unknown>;
+  askWorker(instance: string, method: MethodRef, input: unknown, timeoutMs: number): Promise<unknown>;
 }
 
 /** The part of an {@link AttachedImplementation} that runs on one worker. */
