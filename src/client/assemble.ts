@@ -196,7 +196,7 @@ function workerSet(
     warmMax: options.warmMax,
     slowStartMs: options.slowStartMs,
     silenceMs: settings.rpc.silenceMs,
-    lapsedMsMax: settings.balancing.lapsedMsMax ?? LIMITS.lapsedWorkerMsMax,
+    lapsedMsMax: settings.balancing.lapsedMsMax,
     onChanged: (worker) => {
       router.update(worker, !worker.retired && worker.standing.presence !== 'dropped');
       queue.wake(worker);

@@ -18,7 +18,7 @@ export function clientSizes(
   { balancing, transport }: Pick<ClientSettings, 'balancing' | 'transport'>,
   warmMax: number,
 ): ClientSizes {
-  const { subsetSize = SUBSET_SIZE } = balancing;
+  const { subsetSize } = balancing;
   const reserved = Math.max(RESERVED_MIN, Math.ceil(transport.connectionsMax * RESERVED_SHARE));
   const connectedMax = Math.max(1, transport.connectionsMax - reserved);
   // Queued calls occupy the connections of a whole subset, and must leave some to other calls.
@@ -28,8 +28,6 @@ export function clientSizes(
   return { connectedMax, meshMax, sizeMin: subsetSize === 0 ? sizeMax : subsetSize, sizeMax, searchSize };
 }
 
-/** The default of `balancing.subsetSize`. */
-const SUBSET_SIZE = 16;
 /** The workers that one step of a search for a free slot asks. Each may cost a handshake. */
 const SEARCH_SIZE = 5;
 /** For directors, for connections that are being replaced, and for the callers of a worker's own socket. */

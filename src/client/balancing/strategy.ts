@@ -352,7 +352,11 @@ const SPILL_LOAD_MIN = 8;
  * Creates the strategy named in the settings. Under every strategy, a call with a `hashKey` uses consistent hashing.
  * Clients must not share an instance.
  */
-export function createStrategy({ strategy: name, zone, zoneSpillFactor }: BalancingSettings): Strategy {
+export function createStrategy({
+  strategy: name,
+  zone,
+  zoneSpillFactor,
+}: Pick<BalancingSettings, 'strategy' | 'zone' | 'zoneSpillFactor'>): Strategy {
   const strategy = new ConsistentHash(new CLASSES[name]());
   return zone === undefined ? strategy : new ZonePreference(zone, strategy, zoneSpillFactor);
 }

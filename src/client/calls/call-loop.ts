@@ -329,7 +329,7 @@ export class CallLoop implements CallView {
   private interrupt(error: RpcError): void {
     if (!isIdempotent(this.method, this.options)) return;
     this.lost ??= new LostWorkers(this);
-    if (this.env.waitForReconnect !== false) this.interruption ??= new Interruption(this, error, this.lost);
+    if (this.env.waitForReconnect) this.interruption ??= new Interruption(this, error, this.lost);
   }
 
   /**

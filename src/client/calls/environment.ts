@@ -30,10 +30,10 @@ export interface CallEnvironment {
   /** Maximum number of attempts per call, including the first. */
   readonly attemptsMax: number;
   readonly backoff: BackoffOptions;
-  /** The option `retry.waitForReconnect`. Default true. */
-  readonly waitForReconnect?: boolean | undefined;
-  /** The option `rpc.loadShedding`. Default true. */
-  readonly loadShedding?: boolean | undefined;
+  /** The option `retry.waitForReconnect`. */
+  readonly waitForReconnect: boolean;
+  /** The option `rpc.loadShedding`. */
+  readonly loadShedding: boolean;
   readonly counters: CallCounters;
   /** The statistics of unary calls, by method name. */
   readonly methodCalls: Map<string, MethodCalls>;

@@ -115,8 +115,8 @@ export const retrySchema = v.strictObject({
   waitForReconnect: v.optional(
     flag({
       what: 'Whether an idempotent call that can reach no worker waits for one until its deadline. With `false`, it fails after `attemptsMax` attempts.',
-      defaultText: 'true',
     }),
+    true,
   ),
   budget: v.optional(
     v.strictObject({
@@ -221,20 +221,20 @@ export const balancingSchema = v.strictObject({
       { min: 8, max: 1_000_000, zero: 'all workers' },
       {
         what: 'Number of workers that a lightly loaded client uses when more than twice as many match a call. The subset grows with the calls in flight.',
-        defaultText: '16',
         larger: 'calls spread over more workers, and each client holds more connections',
       },
     ),
+    16,
   ),
   lapsedMsMax: v.optional(
     duration(
       { min: 1_000, max: LIMITS.lapsedWorkerMsMax, zero: 'off' },
       {
         what: 'How long a worker that responds still gets calls after its lease has expired. It may have outdated access rules during that time.',
-        defaultText: '10m',
         smaller: 'calls fail sooner when workers cannot reach the directors',
       },
     ),
+    LIMITS.lapsedWorkerMsMax,
   ),
 });
 

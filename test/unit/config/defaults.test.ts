@@ -50,7 +50,7 @@ describe('the documented default of an option reaches the component that uses it
     expectDefaults('reconnect', reconnect);
     // The client applies the default of the exception itself.
     expectDefaults('rpc', rpc, ['propagateHeaders']);
-    expectDefaults('retry', settings.retry, ['waitForReconnect']);
+    expectDefaults('retry', settings.retry);
     expectDefaults('outlier', settings.outlier);
   });
 

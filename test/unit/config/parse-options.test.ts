@@ -24,7 +24,12 @@ describe('parseOptions', () => {
       loadShedding: true,
     });
     expect(settings.lease).to.deep.equal({ ttlMs: 3_000, renewRatio: 1 / 3, busyMsMax: 600_000 });
-    expect(settings.balancing).to.deep.equal({ strategy: 'leastConnections', zoneSpillFactor: 2 });
+    expect(settings.balancing).to.deep.equal({
+      strategy: 'leastConnections',
+      zoneSpillFactor: 2,
+      subsetSize: 16,
+      lapsedMsMax: 600_000,
+    });
     expect(settings.network.isolation).to.equal('sockets');
   });
 
