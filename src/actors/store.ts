@@ -1,6 +1,6 @@
 import { messageOrCause, RpcError, unsupportedFormat } from '../base/index.js';
 import type { Metadata } from '../metadata/index.js';
-import { DIALECT, decodeMessage, encodeMessage, joinedMessage } from '../rpc/index.js';
+import { decodeMessage, encodeMessage, joinedMessage } from '../rpc/index.js';
 import { shardOfKey } from './definition/index.js';
 
 /**
@@ -38,19 +38,15 @@ export function claimKey(prefix: string, shard: number): string {
 }
 
 /**
- * A byte with the format, from format 2 on the version as a uint32, and then the state as a message. Each state gets the lowest
- * format that holds it, because format 1 is 4 bytes shorter.
+ * A byte with the format, the version as a uint32, and then the state as a message.
  *
  * @throws RpcError `OUTPUT_INVALID` for a value that no message can hold
  */
 export function encodeState(state: unknown, version = 1): Uint8Array {
   try {
-    const message = encodeMessage(state, 'state');
-    const isVersioned = version !== 1 || message.needs > DIALECT.EXACT;
-    const format = message.needs >= DIALECT.NUMBER_KEYS ? WITH_NUMBER_KEYS : VERSIONED;
-    const head = isVersioned ? Buffer.of(format, 0, 0, 0, 0) : Buffer.of(UNVERSIONED);
-    if (isVersioned) head.writeUInt32BE(version, 1);
-    return Buffer.concat([head, joinedMessage(message)]);
+    const head = Buffer.of(WITH_NUMBER_KEYS, 0, 0, 0, 0);
+    head.writeUInt32BE(version, 1);
+    return Buffer.concat([head, joinedMessage(encodeMessage(state, 'state'))]);
   } catch (cause) {
     throw RpcError.of('OUTPUT_INVALID', `the state cannot be saved: ${messageOrCause(cause)}`, { cause });
   }
@@ -67,6 +63,7 @@ export function decodeState(stored: Uint8Array): { readonly version: number; rea
 }
 
 export const ACTORS_PREFIX = 'flotilla/actors/';
+/** The message directly follows the format. */
 const UNVERSIONED = 1;
 /** Adds the version, and typed arrays. */
 const VERSIONED = 2;

@@ -87,12 +87,10 @@ function describeState(copyState: 'always' | undefined): void {
     }
   });
 
-  it('holds typed arrays, in format 2', async () => {
+  it('holds typed arrays', async () => {
     const state = { cents: 1, notes: [Float32Array.of(1.5)] };
     await call((wallet) => wallet.save(state));
     expect(await reloaded()).to.deep.equal(state);
-    const entry = await cluster.run(cluster.operator.metadata.get(`flotilla/actors/scripted/state/${key}`));
-    expect(entry?.value[0]).to.equal(2);
   });
 
   it('keeps references into it valid across a save, and copies other objects', async () => {
@@ -281,11 +279,13 @@ describe('the stored state of an actor', () => {
     [2, 3, STATE],
     [3, 1, new Set(Array(2_049).keys())],
   ] as const) {
-    it(`is read and written in format ${format}`, async () => {
-      const { cluster, isUnchanged } = await start(format, version);
+    it(`is read in format ${format}, and written in format 3`, async () => {
+      const { cluster } = await start(format, version);
       expect(await cluster.stateOf('a')).to.deep.equal(state);
       await cluster.run(cluster.call('a', (actor) => actor.save(state)));
-      expect(await isUnchanged()).to.equal(true);
+      const message = captured(format).subarray(format === 1 ? 1 : 5);
+      const saved = await cluster.run(cluster.operator.metadata.get(KEY));
+      expect([...saved!.value]).to.deep.equal([3, 0, 0, 0, version, ...message]);
     });
   }
 
