@@ -1,6 +1,7 @@
-import { MalformedBytes } from '../../base/index.js';
+import protobuf, { type Reader } from 'protobufjs/minimal.js';
+import { MalformedBytes, messageOf } from '../../base/index.js';
 import { type Layout, layoutOf, type NamedField, WIRE } from './layout.js';
-import type { Int64, Message, Schema } from './schema.js';
+import { type Int64, int64Of, type Message, type Schema } from './schema.js';
 
 /**
  * Decodes a message. Its bytes are views into `buffer`. Unknown fields are skipped.
@@ -8,35 +9,44 @@ import type { Int64, Message, Schema } from './schema.js';
  * @throws MalformedBytes
  */
 export function decodeMessage<S extends Schema>(schema: S, buffer: Buffer): Message<S> {
-  return readMessage({ buffer, at: 0, fieldsLeft: FIELDS_MAX }, layoutOf(schema), buffer.length, 0) as Message<S>;
+  const cursor = { reader: protobuf.Reader.create(buffer), fieldsLeft: FIELDS_MAX };
+  try {
+    return readMessage(cursor, layoutOf(schema), buffer.length, 0) as Message<S>;
+  } catch (error) {
+    // The reader's errors have no class of their own.
+    throw new MalformedBytes(messageOf(error));
+  }
 }
 
 /** Like {@link decodeMessage}, for a message that this director has encoded. It may have any number of fields. */
 export function decodeTrusted(layout: Layout, buffer: Buffer): Record<string, unknown> {
-  return readMessage({ buffer, at: 0, fieldsLeft: Number.POSITIVE_INFINITY }, layout, buffer.length, 0);
+  const cursor = { reader: protobuf.Reader.create(buffer), fieldsLeft: Number.POSITIVE_INFINITY };
+  return readMessage(cursor, layout, buffer.length, 0);
 }
 
 interface Cursor {
-  readonly buffer: Buffer;
-  at: number;
+  readonly reader: Reader;
   /** An empty message takes two bytes of the buffer and a hundred times as much memory, so their number is limited. */
   fieldsLeft: number;
 }
 
 function readMessage(cursor: Cursor, layout: Layout, end: number, depth: number): Record<string, unknown> {
   if (depth > DEPTH_MAX) throw new MalformedBytes('messages are nested too deeply');
+  const { reader } = cursor;
   const decoded: Record<string, unknown> = { ...layout.defaults };
   for (const name of layout.lists) decoded[name] = [];
-  while (cursor.at < end) {
+  while (reader.pos < end) {
     countField(cursor);
-    const tag = readVarint(cursor);
-    const field = layout.byNumber[Math.floor(tag / 8)];
-    if (field === undefined) skip(cursor, tag & 7);
+    const tag = reader.tag();
+    const [field, wireType] = [layout.byNumber[tag >>> 3], tag & 7];
+    // The fields within a group would not be counted. etcd's messages have no groups.
+    if (wireType === WIRE.group) throw new MalformedBytes('groups are not supported');
+    if (field === undefined) reader.skipType(wireType);
     else if (field.tag === tag) addValue(decoded, field, readValue(cursor, field, depth));
-    else if (tag === field.tag + WIRE.delimited && field.isRepeated) readPacked(cursor, field, decoded, depth);
+    else if (wireType === WIRE.delimited && field.isRepeated) readPacked(cursor, field, decoded, depth);
     else throw new MalformedBytes(`the field ${field.name} has the wrong type`);
   }
-  if (cursor.at !== end) throw new MalformedBytes('a field goes beyond the end of its message');
+  if (reader.pos !== end) throw new MalformedBytes('a field goes beyond the end of its message');
   return decoded;
 }
 
@@ -47,8 +57,8 @@ function addValue(decoded: Record<string, unknown>, { name, isRepeated }: NamedF
 
 /** Numbers in a list may come without their tags. */
 function readPacked(cursor: Cursor, field: NamedField, decoded: Record<string, unknown>, depth: number): void {
-  const end = readEnd(cursor);
-  while (cursor.at < end) {
+  const end = readEnd(cursor.reader);
+  while (cursor.reader.pos < end) {
     countField(cursor);
     addValue(decoded, field, readValue(cursor, field, depth));
   }
@@ -60,73 +70,34 @@ function countField(cursor: Cursor): void {
 }
 
 function readValue(cursor: Cursor, field: NamedField, depth: number): unknown {
+  const { reader } = cursor;
   switch (field.kind) {
     case 'integer':
     case 'enumeration':
-      return readVarint(cursor);
+      return Math.min(protobuf.util.LongBits.from(reader.int64()).toNumber(), INTEGER_MAX);
     case 'int64':
-      return readInt64(cursor);
+      return readInt64(reader);
     case 'flag':
-      return readVarint(cursor) !== 0;
-    default: {
-      const end = readEnd(cursor);
-      const start = cursor.at;
-      if (field.kind === 'message') return readMessage(cursor, field.layout(), end, depth + 1);
-      cursor.at = end;
-      if (field.kind === 'bytes') return cursor.buffer.subarray(start, end);
-      return cursor.buffer.toString(field.kind === 'key' ? 'latin1' : 'utf8', start, end);
-    }
+      return reader.bool();
+    case 'bytes':
+      return reader.bytes();
+    case 'message':
+      return readMessage(cursor, field.layout(), readEnd(reader), depth + 1);
+    case 'text':
+      return reader.string();
+    case 'key':
+      return (reader.bytes() as Buffer).toString('latin1');
   }
 }
 
-function readEnd(cursor: Cursor): number {
-  const length = readVarint(cursor);
-  if (length < 0 || length > cursor.buffer.length - cursor.at) throw new MalformedBytes('the bytes end early');
-  return cursor.at + length;
+function readInt64(reader: Reader): Int64 {
+  const { low, high } = reader.int64();
+  return int64Of((BigInt(high) << 32n) | BigInt(low >>> 0));
 }
 
-/** Reads up to 64 bits as a signed number. */
-function readVarint(cursor: Cursor): number {
-  const { buffer } = cursor;
-  const first = buffer[cursor.at];
-  if (first !== undefined && first < 0x80) {
-    cursor.at += 1;
-    return first;
-  }
-  let [low, high] = [0, 0];
-  for (let shift = 0; shift < 70; shift += 7) {
-    const byte = buffer[cursor.at];
-    if (byte === undefined) throw new MalformedBytes('the bytes end early');
-    cursor.at += 1;
-    const bits = byte & 0x7f;
-    if (shift < 28) low |= bits << shift;
-    else if (shift === 28) {
-      low |= bits << 28;
-      high = bits >>> 4;
-    } else high |= bits << (shift - 32);
-    if (byte < 0x80) return Math.min(high * 0x1_0000_0000 + (low >>> 0), INTEGER_MAX);
-  }
-  throw new MalformedBytes('a number is too long');
-}
-
-function readInt64(cursor: Cursor): Int64 {
-  const start = cursor.at;
-  const rounded = readVarint(cursor);
-  if (Number.isSafeInteger(rounded)) return rounded;
-  const bytes = cursor.buffer.subarray(start, cursor.at);
-  return BigInt.asIntN(
-    64,
-    bytes.reduceRight((value, byte) => (value << 7n) | BigInt(byte & 0x7f), 0n),
-  );
-}
-
-function skip(cursor: Cursor, type: number): void {
-  if (type === WIRE.varint) readVarint(cursor);
-  else if (type === WIRE.delimited) cursor.at = readEnd(cursor);
-  else if (type === WIRE.fixed64) cursor.at += 8;
-  else if (type === WIRE.fixed32) cursor.at += 4;
-  else throw new MalformedBytes('the type of a field is unknown');
-  if (cursor.at > cursor.buffer.length) throw new MalformedBytes('the bytes end early');
+function readEnd(reader: Reader): number {
+  const length = reader.size();
+  return reader.pos + length;
 }
 
 /** The largest integer below 2^63 that a number can have. The largest ones of 64 bits would become 2^63, which is none of them. */

@@ -1,3 +1,4 @@
+import protobuf, { type Writer } from 'protobufjs/minimal.js';
 import { type Layout, layoutOf, type NamedField } from './layout.js';
 import type { Draft, Int64, Schema } from './schema.js';
 
@@ -8,10 +9,12 @@ import type { Draft, Int64, Schema } from './schema.js';
  */
 export function encodeMessage<S extends Schema>(schema: S, draft: Draft<S>, headBytes = 0): Buffer {
   const layout = layoutOf(schema);
-  const encoder = new Encoder(headBytes + sizeOfMessage(layout, draft));
-  encoder.at = headBytes;
-  encoder.message(layout, draft);
-  return encoder.buffer;
+  const writer: Writer = protobuf.Writer.create();
+  // Sizes are computed first, so that values are copied once. Otherwise the writer copies them whenever its buffer grows, and
+  // `fork()` moves them at each level of nesting, which stalls the event loop for large replies.
+  writer.buf = Buffer.allocUnsafe(headBytes + sizeOfMessage(layout, draft) + SPARE_BYTES);
+  writer.pos = headBytes;
+  return writeMessage(writer, layout, draft).finish(true) as Buffer;
 }
 
 /** The length of what {@link encodeMessage} returns. */
@@ -57,79 +60,42 @@ function isDefault({ kind }: NamedField, value: unknown): boolean {
   return value === 0 || value === false || (value as string | Uint8Array).length === 0;
 }
 
-class Encoder {
-  readonly buffer: Buffer;
-  at = 0;
-
-  constructor(size: number) {
-    this.buffer = Buffer.allocUnsafe(size);
+function writeMessage(writer: Writer, layout: Layout, values: Values): Writer {
+  for (const field of layout.fields) {
+    const value = values[field.name];
+    if (value === undefined) continue;
+    if (field.isRepeated) for (const item of value as unknown[]) writeField(writer, field, item);
+    else if (!isDefault(field, value)) writeField(writer, field, value);
   }
+  return writer;
+}
 
-  message(layout: Layout, values: Values): void {
-    for (const field of layout.fields) {
-      const value = values[field.name];
-      if (value === undefined) continue;
-      if (field.isRepeated) for (const item of value as unknown[]) this.field(field, item);
-      else if (!isDefault(field, value)) this.field(field, value);
-    }
-  }
-
-  private field(field: NamedField, value: unknown): void {
-    this.varint(field.tag);
-    switch (field.kind) {
-      case 'integer':
-      case 'int64':
-      case 'enumeration':
-        this.varint(value as Int64);
-        return;
-      case 'flag':
-        this.varint(value === true ? 1 : 0);
-        return;
-      default:
-        this.varint(lengthOf(field, value));
-        if (value instanceof Uint8Array) this.bytes(value);
-        else if (field.kind === 'message') this.message(field.layout(), value as Values);
-        else this.at += this.buffer.write(value as string, this.at, field.kind === 'key' ? 'latin1' : 'utf8');
-    }
-  }
-
-  private bytes(value: Uint8Array): void {
-    this.buffer.set(value, this.at);
-    this.at += value.length;
-  }
-
-  private varint(value: Int64): void {
-    if (typeof value === 'bigint' || value < 0) {
-      this.wide(value);
-      return;
-    }
-    let rest = value;
-    while (rest >= 0x80) {
-      this.buffer[this.at] = (rest % 0x80) | 0x80;
-      this.at += 1;
-      rest = Math.floor(rest / 0x80);
-    }
-    this.buffer[this.at] = rest;
-    this.at += 1;
-  }
-
-  /** Negative numbers are 64 bits in two's complement, which take ten bytes. */
-  private wide(value: Int64): void {
-    let rest = BigInt.asUintN(64, BigInt(value));
-    for (let left = varintBytes(value); left > 0; left -= 1) {
-      this.buffer[this.at] = Number(rest & 0x7fn) | (left > 1 ? 0x80 : 0);
-      this.at += 1;
-      rest >>= 7n;
-    }
+function writeField(writer: Writer, field: NamedField, value: unknown): Writer {
+  writer.uint32(field.tag);
+  switch (field.kind) {
+    case 'integer':
+    case 'int64':
+    case 'enumeration':
+      return writer.int64(longOf(value as Int64));
+    case 'flag':
+      return writer.bool(value as boolean);
+    case 'text':
+    case 'key':
+      return writer.bytes(Buffer.from(value as string, field.kind === 'key' ? 'latin1' : 'utf8'));
+    default:
+      if (value instanceof Uint8Array) return writer.bytes(value);
+      return writeMessage(writer.uint32(lengthOf(field, value)), field.layout(), value as Values);
   }
 }
 
 function varintBytes(value: Int64): number {
-  if (value < 0) return NEGATIVE_BYTES;
-  if (typeof value === 'bigint') return Math.ceil(value.toString(2).length / 7);
-  let size = 1;
-  for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) size += 1;
-  return size;
+  return protobuf.util.LongBits.from(longOf(value)).length();
 }
 
-const NEGATIVE_BYTES = 10;
+/** protobufjs would encode a bigint as 0. */
+function longOf(value: Int64): number | string {
+  return typeof value === 'bigint' ? String(value) : value;
+}
+
+/** The writer enlarges its buffer unless the largest varint fits. */
+const SPARE_BYTES = 10;

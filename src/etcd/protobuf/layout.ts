@@ -25,7 +25,7 @@ export interface NamedField {
   layout(): Layout;
 }
 
-export const WIRE = { varint: 0, fixed64: 1, delimited: 2, fixed32: 5 } as const;
+export const WIRE = { varint: 0, delimited: 2, group: 3 } as const;
 
 export function layoutOf(schema: Schema): Layout {
   const known = layouts.get(schema);

@@ -127,7 +127,12 @@ describe('the npm package', () => {
       .filter(([path]) => path.endsWith('.js.map'))
       .flatMap(([, map]) => (JSON.parse(`${map}`) as { sources: string[] }).sources)
       .flatMap((source) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(source)?.[1] ?? []);
-    expect([...new Set(mapped)], 'bundled packages').to.have.members(['koffi', 'valibot']);
+    expect([...new Set(mapped)], 'bundled packages').to.have.members([
+      'fastest-levenshtein',
+      'koffi',
+      'protobufjs',
+      'valibot',
+    ]);
     const imported = readdirSync(join(ROOT, PAGE), { recursive: true, encoding: 'utf8' })
       .filter((file) => /\.tsx?$/.test(file))
       .flatMap((file) => [...read(join(PAGE, file)).matchAll(/^import (?!type )[^;]*?'((?:@[\w-]+\/)?\w[\w-]*)/gm)])

@@ -1,8 +1,9 @@
 import { join } from 'node:path';
 import { loadSync, type MessageTypeDefinition } from '@grpc/proto-loader';
 import { expect } from 'chai';
+import { MalformedBytes } from '../../../src/base/index.js';
 import * as messages from '../../../src/etcd/messages.js';
-import { decodeMessage } from '../../../src/etcd/protobuf/decode.js';
+import { decodeMessage, FIELDS_MAX } from '../../../src/etcd/protobuf/decode.js';
 import { encodeMessage } from '../../../src/etcd/protobuf/encode.js';
 import { fromJson, toJson } from '../../../src/etcd/protobuf/json.js';
 import type { Schema } from '../../../src/etcd/protobuf/schema.js';
@@ -66,5 +67,36 @@ describe('etcd: messages', () => {
       encodeMessage(messages.PutRequest, { key: 'a' }),
     ]);
     expect(decodeMessage(messages.PutRequest, bytes).key).to.equal('a');
+  });
+
+  it('are rejected with MalformedBytes if they are not valid protobuf', () => {
+    const cases = {
+      'a truncated key': '0a0561',
+      'a truncated number': '18ffffffff',
+      'a number of 11 bytes': `18${'80'.repeat(10)}01`,
+      'a number in the place of a key': '0801',
+      'a group': '7b7c',
+    };
+    for (const [name, hex] of Object.entries(cases)) {
+      expect(() => decodeMessage(messages.PutRequest, Buffer.from(hex, 'hex')), name).to.throw(MalformedBytes);
+    }
+  });
+
+  it('are limited in their number of fields and their nesting', () => {
+    const decode = (bytes: Buffer) => decodeMessage(messages.TxnRequest, bytes);
+    const wide = (length: number) =>
+      encodeMessage(messages.TxnRequest, { success: Array.from({ length }, () => ({})) });
+    expect(decode(wide(FIELDS_MAX)).success).to.have.length(FIELDS_MAX);
+    expect(() => decode(wide(FIELDS_MAX + 1))).to.throw(MalformedBytes, 'fields');
+    const deep = (levels: number): Buffer =>
+      encodeMessage(messages.TxnRequest, levels === 0 ? {} : { success: [{ request_txn: deep(levels - 1) }] });
+    expect(decode(deep(32)).success).to.have.length(1);
+    expect(() => decode(deep(33))).to.throw(MalformedBytes, 'nested too deeply');
+  });
+
+  it('are encoded into one buffer of about their size', () => {
+    const kvs = [{ key: 'a', value: Buffer.alloc(100_000) }];
+    const bytes = encodeMessage(messages.RangeResponse, { kvs, count: 1 }, 5);
+    expect(bytes.buffer.byteLength - bytes.length).to.be.below(16);
   });
 });
