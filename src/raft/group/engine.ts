@@ -79,7 +79,7 @@ export class GroupEngine implements ApplierHost {
   private isAwake = false;
   /** When the last engine run began. */
   private runStartMs = 0;
-  private readonly pauseGrace = new PauseGrace();
+  private readonly pauseGrace: PauseGrace;
   /** The newest term that this member knows. */
   private term: Term;
 
@@ -90,6 +90,7 @@ export class GroupEngine implements ApplierHost {
     this.tracker = parts.tracker;
     this.clock = clock;
     this.health = processHealth(clock);
+    this.pauseGrace = new PauseGrace(this.health, parts.options.raft.heartbeatIntervalMs);
     this.options = parts.options;
     this.liveness = parts.mayQuiesce ? parts.network.liveness : undefined;
     this.counters = parts.counters;
@@ -497,18 +498,23 @@ export class ViolationLog {
 
 /**
  * After a process pause, heartbeats and replies that arrived in the meantime are still unread. So a member waits a
- * short grace period before it abandons its leader or steps down. A leader detects a pause from its late heartbeats. A
- * follower has no such signal, so it always waits for the grace period before an election.
+ * short grace period before it abandons its leader or steps down. A leader does so if its heartbeats are late, and a follower
+ * before every election. A follower that was paused waits for a heartbeat interval, because its leader may have been paused
+ * too, and resume a moment later.
  *
  * A `LivenessTimer` cannot do this: input starts engine runs too, and a run may be late because it waits for other groups.
  */
 class PauseGrace {
+  /** The core's deadlines are ignored before this time. */
+  graceUntilMs = Number.NEGATIVE_INFINITY;
+  private readonly health: ProcessHealth;
+  private readonly heartbeatIntervalMs: number;
   /** When the last grace period started. */
   private atMs = Number.NEGATIVE_INFINITY;
 
-  /** The core's deadlines are ignored before this time. */
-  get graceUntilMs(): number {
-    return this.atMs + READ_GRACE_MS;
+  constructor(health: ProcessHealth, heartbeatIntervalMs: number) {
+    this.health = health;
+    this.heartbeatIntervalMs = heartbeatIntervalMs;
   }
 
   /** Returns whether a grace period starts now. */
@@ -517,7 +523,9 @@ class PauseGrace {
     // A deadline gets one grace period, or a member whose timers are always late would never campaign.
     const isLate = isLeader ? overdueMs > STALL_MS : overdueMs >= 0 && deadlineMs > this.atMs;
     if (!isLate || nowMs <= this.atMs + STALL_MS) return false;
+    const awaitsLeader = !isLeader && this.health.pausedSince(deadlineMs) > 0;
     this.atMs = nowMs;
+    this.graceUntilMs = nowMs + (awaitsLeader ? this.heartbeatIntervalMs : READ_GRACE_MS);
     return true;
   }
 }

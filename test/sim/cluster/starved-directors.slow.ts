@@ -21,6 +21,23 @@ describe('directors that run 10 % of the time, with irregular pauses of up to 1.
   }
 });
 
+describe('directors that were paused together', () => {
+  it('keep their leader, although it resumes 20 ms after the followers', async () => {
+    const cluster = new SimulatedCluster('paused together');
+    const directors = await cluster.directors(3);
+    const terms = () => directors.map((director) => metadataOf(director).group.leadership.term);
+    await cluster.clock.advance(1_000);
+    const before = terms();
+    for (const director of directors) {
+      const process = cluster.process(director);
+      process.pause();
+      cluster.clock.setTimer(metadataOf(director).group.leadership.isLeading ? 2_020 : 2_000, () => process.resume());
+    }
+    await cluster.clock.advance(5_000);
+    expect(terms()).to.deep.equal(before);
+  });
+});
+
 function starve(cluster: SimulatedCluster, director: Director): void {
   const { clock } = cluster;
   const process = cluster.process(director);
