@@ -175,7 +175,6 @@ export class AccessFollower {
     return { cancel: () => timer.cancel() };
   }
 
-
   /** @param requestedMs the state includes all changes that were made before this time */
   private use(state: AccessState, requestedMs: number): void {
     this.deps.control.replace(state);

@@ -28,7 +28,6 @@ import {
 import { resolveHost, systemMemoryBytes } from '../system/index.js';
 import {
   BufferBudget,
-  type Endpoint,
   type NodeEndpoint,
   type SchedulerOptions,
   type StreamEndpoint,
@@ -96,7 +95,7 @@ export interface ChannelOptions
     'endpoint' | 'target' | 'identity' | 'clock' | 'random' | 'logger' | 'interceptors' | 'loadShedding'
   > {
   /** A second endpoint for bulk traffic. Without it, bulk streams share the connection at the lowest priority. */
-  readonly bulkEndpoint?: (StreamEndpoint & Partial<Pick<Endpoint, 'datagrams'>>) | undefined;
+  readonly bulkEndpoint?: StreamEndpoint | undefined;
   /** Default timeout of unary and client-streaming calls, in milliseconds; 0 for none. */
   readonly timeoutMs?: number | undefined;
   /** Default timeouts by `priority` (`data` for calls without one). Default: `timeoutMs`. */

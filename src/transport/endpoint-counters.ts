@@ -58,18 +58,6 @@ export class EndpointCounters {
   handshakesFailed = 0;
 }
 
-/** The counters that a custom endpoint may omit. */
-export type OptionalCounter =
-  | `${TrafficClass}Bytes${'Sent' | 'Received'}`
-  | `${'fragments' | 'resets'}${'Sent' | 'Received'}`
-  | 'packetsLost'
-  | 'connectionsStalled'
-  | 'transferWaits'
-  | 'datagramsCut'
-  | 'datagramsJoined'
-  | 'droppedOverBudget'
-  | 'droppedUnreadable';
-
 export function countSent(counters: EndpointCounters, trafficClass: TrafficClass, bytes: number): void {
   if (trafficClass === 'data') counters.dataBytesSent += bytes;
   else if (trafficClass === 'bulk') counters.bulkBytesSent += bytes;

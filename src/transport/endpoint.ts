@@ -1,6 +1,6 @@
 import type { IssuerExpiry, NodeId, NodeRole, PeerIdentity, SocketAddress } from '../base/index.js';
 import type { Connection, ConnectionHandler } from './connection.js';
-import type { EndpointCounters, OptionalCounter } from './endpoint-counters.js';
+import type { EndpointCounters } from './endpoint-counters.js';
 
 /**
  * A port with client and server connections. `transport/quic` and `transport/tcp` implement it for production,
@@ -9,7 +9,7 @@ import type { EndpointCounters, OptionalCounter } from './endpoint-counters.js';
  */
 export interface Endpoint extends StreamEndpoint {
   /** `denied` holds the SHA-256 fingerprints on the node's deny list and on the cluster's. */
-  readonly trust?: { readonly denied: ReadonlySet<string> } | undefined;
+  readonly trust: { readonly denied: ReadonlySet<string> };
   /**
    * Shares the port with another protocol, whose datagrams start with a byte below 0x40. QUIC never sends those,
    * because of its fixed bit (RFC 9000, section 17; RFC 9443). They are passed to `receive` from this call on.
@@ -18,14 +18,8 @@ export interface Endpoint extends StreamEndpoint {
   datagrams(receive: DatagramReceiver, options: DatagramOptions): DatagramChannel;
 }
 
-/**
- * The endpoint of a director, worker or client. A node enforces deny lists and exports all counters as metrics, so it
- * requires these members. All built-in transports have them.
- */
+/** The endpoint of a director, worker or client. */
 export interface NodeEndpoint extends Endpoint {
-  readonly counters: Readonly<EndpointCounters>;
-  readonly trust: { readonly denied: ReadonlySet<string> };
-  denyCertificates(fingerprints: readonly string[]): void;
   /** The CA in this node's chain that expires first. Absent if it knows none. */
   readonly issuerExpiry?: IssuerExpiry | undefined;
   /** Absent if the endpoint supports only one protocol. */
@@ -50,7 +44,7 @@ export interface TransportStatus {
 export interface StreamEndpoint {
   /** The bound address, with the actual port. */
   readonly address: SocketAddress;
-  readonly counters: Readonly<Omit<EndpointCounters, OptionalCounter> & Partial<EndpointCounters>>;
+  readonly counters: Readonly<EndpointCounters>;
   /** The identity in this node's certificate, which may be renewed. Absent if there is no certificate. */
   readonly identity?: PeerIdentity;
   /** `on` if UDP GSO and GRO are in use; otherwise the reason why not. Absent if there is no real socket. */
@@ -65,9 +59,9 @@ export interface StreamEndpoint {
   setTicketKey(key: Uint8Array): void;
   /**
    * Rejects the certificates with these SHA-256 fingerprints, in addition to the node's own deny list, and closes their
-   * connections. Each call replaces the previous list. Absent if the endpoint cannot enforce a deny list.
+   * connections. Each call replaces the previous list.
    */
-  denyCertificates?(fingerprints: readonly string[]): void;
+  denyCertificates(fingerprints: readonly string[]): void;
   /** All inbound and outbound connections that are not closed. */
   connections(): Iterable<Connection>;
   /** Closes every connection with `reason` and then the socket. Idempotent. */

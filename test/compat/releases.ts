@@ -21,7 +21,6 @@ export const RELEASES: Readonly<Record<string, string>> = {
 /** The release whose nodes work together with those of this version. */
 export const LATEST_RELEASE = Object.keys(RELEASES).at(-1)!;
 
-
 /** The public API of a build. Earlier builds have only part of it. */
 export type Api = typeof flotilla;
 

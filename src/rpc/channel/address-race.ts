@@ -84,7 +84,7 @@ class AddressRace implements Connection {
   }
 
   get heardMs(): number {
-    return Math.max(this.startedMs, ...[...this.running.values()].map(({ heardMs }) => heardMs ?? this.startedMs));
+    return Math.max(this.startedMs, ...[...this.running.values()].map(({ heardMs }) => heardMs));
   }
 
   get isAnswered(): boolean {

@@ -256,8 +256,7 @@ export class CompleteRpcServer {
   /** Logs what a drain that has timed out is about to cut. @internal */
   warnOfUnfinishedCalls(timeoutMs: number): void {
     const fields = { timeoutMs, ...unfinishedCalls(this.methods, this.callers), unsentBytes: this.unsentBytes };
-    // Log queries may use either name of the timeout: that of the option, or that of the command line's flag.
-    this.logger.warn({ drainTimeoutMs: timeoutMs, ...fields }, 'calls were still in flight when the drain timed out');
+    this.logger.warn(fields, 'calls were still in flight when the drain timed out');
   }
 
   /** Closes all connections. In-flight calls are lost, so drain first. */

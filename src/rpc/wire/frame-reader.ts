@@ -19,10 +19,10 @@ export type FrameFault = 'tooLong' | 'tooShort' | 'truncated' | 'overBudget';
 
 /** The stream of a reader. It spreads work over event-loop iterations, and limits the memory of its connection. */
 export interface FrameSource {
-  isTurnOver?(): boolean;
-  putBack?(rest: Buffer, fin: boolean): void;
+  isTurnOver(): boolean;
+  putBack(rest: Buffer, fin: boolean): void;
   /** Reserves memory, and returns false if there is not enough. A negative number frees it. */
-  keep?(bytes: number): boolean;
+  keep(bytes: number): boolean;
   /** The data has completed a large frame, and no further one has begun. */
   longMessageEnded?(): void;
 }
@@ -128,9 +128,9 @@ export class RpcFrameReader {
     if ((this.uncheckedBytes < CHECK_AFTER_BYTES && this.watchedFrames === 0) || at === data.length) return false;
     if (this.watchedFrames > 0) this.watchedFrames -= 1;
     this.uncheckedBytes = 0;
-    if (this.source.isTurnOver?.() !== true) return false;
+    if (!this.source.isTurnOver()) return false;
     this.watchedFrames = WATCHED_FRAMES;
-    this.source.putBack?.(data.subarray(at), fin);
+    this.source.putBack(data.subarray(at), fin);
     return true;
   }
 
@@ -176,7 +176,7 @@ export class RpcFrameReader {
     this.partial = undefined;
     this.partialBytes = 0;
     this.capacityBytes = 0;
-    this.source.keep?.(-capacityBytes);
+    this.source.keep(-capacityBytes);
     return partial as Buffer;
   }
 
@@ -197,7 +197,7 @@ export class RpcFrameReader {
     const addedBytes = capacityBytes - this.capacityBytes;
     const isSmall = capacityBytes <= SMALL_BYTES;
     if (!isSmall && this.memory?.hasRoomToReceive(addedBytes) === false) return false;
-    if (this.source.keep?.(addedBytes) === false) return false;
+    if (!this.source.keep(addedBytes)) return false;
     const grown = isSmall ? Buffer.allocUnsafe(capacityBytes) : blocks.acquire(capacityBytes);
     if (this.partial !== undefined) {
       this.partial.copy(grown, 0, 0, this.partialBytes);

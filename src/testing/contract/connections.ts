@@ -75,8 +75,6 @@ export function connectionTests(current: () => ContractHarness): void {
   it('closes the connections of a certificate that is denied, and rejects new ones until it is readmitted', async () => {
     const harness = current();
     const { server, clientIdentity } = harness.pair;
-    // The method is optional for custom endpoints, although nodes accept only endpoints that have it.
-    if (server.denyCertificates === undefined) return;
     const { handler } = await harness.open();
     server.denyCertificates([clientIdentity.fingerprint]);
     await harness.until('the client is refused', () => handler.closes[0]?.code === CLOSE_CODES.UNAUTHENTICATED);

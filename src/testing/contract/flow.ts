@@ -110,7 +110,7 @@ export function flowTests(current: () => ContractHarness): void {
             received.push(Buffer.from(data.subarray(0, size)));
             if (size < data.length) {
               isReading = true;
-              far.stream?.putBack?.(data.subarray(size), fin);
+              far.stream?.putBack(data.subarray(size), fin);
               isReading = false;
             } else if (fin) fins += 1;
           },
@@ -121,7 +121,6 @@ export function flowTests(current: () => ContractHarness): void {
     };
     const { connection } = await harness.open();
     const near = opened(connection);
-    if (near.stream.putBack === undefined) return; // optional for custom transports
     const payload = Buffer.from(new Prng('put back').bytes(200_000));
     write(near.stream, payload);
     near.stream.end();

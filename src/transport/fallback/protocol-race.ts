@@ -132,7 +132,7 @@ export class ProtocolRace implements Connection {
   }
 
   get heardMs(): number {
-    return Math.max((this.chosen ?? this.first).heardMs ?? 0, this.tcpAnsweredMs);
+    return Math.max((this.chosen ?? this.first).heardMs, this.tcpAnsweredMs);
   }
 
   get isAnswered(): boolean {
@@ -183,7 +183,7 @@ export class ProtocolRace implements Connection {
       { ...this.target, earlyData },
       this.handlerWith(this.onQuicOpen, this.onQuicClosed),
     );
-    this.quicAttempts.set(attempt, attempt.heardMs ?? 0);
+    this.quicAttempts.set(attempt, attempt.heardMs);
     return attempt;
   }
 

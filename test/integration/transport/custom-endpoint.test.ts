@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import { AccessControl } from '../../../src/access/index.js';
 import { Prng, silentLogger } from '../../../src/base/index.js';
 import { RpcChannel, RpcServer } from '../../../src/node/standalone.js';
 import { defineService, implement, methodRef, unary } from '../../../src/rpc/index.js';
@@ -12,30 +11,6 @@ import {
 } from '../../../src/testing/index.js';
 import type { Connection, ConnectionHandler, Endpoint, Stream } from '../../../src/transport/index.js';
 
-const COUNTERS = [
-  'datagramsReceived',
-  'datagramsSent',
-  'bytesReceived',
-  'bytesSent',
-  'droppedMalformed',
-  'droppedSmallInitial',
-  'droppedUnknownConnection',
-  'droppedAddressMismatch',
-  'droppedOverLimit',
-  'foreignReceived',
-  'foreignSent',
-  'foreignDropped',
-  'retriesSent',
-  'versionNegotiationsSent',
-  'connectionsAccepted',
-  'connectionsOpened',
-  'connectionsRefused',
-  'connectionsClosed',
-  'handshakesFull',
-  'handshakesResumed',
-  'handshakesEarlyData',
-  'handshakesFailed',
-] as const;
 const STREAM = [
   'id',
   'trafficClass',
@@ -48,6 +23,9 @@ const STREAM = [
   'stop',
   'pause',
   'resume',
+  'isTurnOver',
+  'putBack',
+  'keep',
 ] as const;
 const CONNECTION = [
   'initiator',
@@ -57,11 +35,12 @@ const CONNECTION = [
   'resumed',
   'earlyData',
   'peer',
+  'heardMs',
   'rttMs',
   'unsentBytes',
   'close',
 ] as const;
-const ENDPOINT = ['address', 'setTicketKey', 'datagrams', 'close'] as const;
+const ENDPOINT = ['address', 'counters', 'trust', 'denyCertificates', 'setTicketKey', 'datagrams', 'close'] as const;
 
 /** A view of `whole` with only these members. */
 function only<T extends object, K extends keyof T>(whole: T, names: readonly K[]): Pick<T, K> {
@@ -73,7 +52,7 @@ function only<T extends object, K extends keyof T>(whole: T, names: readonly K[]
   return view as Pick<T, K>;
 }
 
-/** An endpoint with exactly the members of version 0.1.0. It compiles only while all later members are optional. */
+/** An endpoint with only the required members. */
 function minimalEndpoint(whole: Endpoint): Endpoint {
   const views = new WeakMap<Connection, Connection>();
   const streamOf = (stream: Stream): Stream => only(stream, STREAM);
@@ -93,7 +72,6 @@ function minimalEndpoint(whole: Endpoint): Endpoint {
   });
   return {
     ...only(whole, ENDPOINT),
-    counters: only(whole.counters, COUNTERS),
     listen: (accept) => whole.listen((connection) => wrap(accept(connectionOf(connection)))),
     connect: (target, handler) => connectionOf(whole.connect(target, wrap(handler))),
     connections: () => [...whole.connections()].map(connectionOf),
@@ -121,9 +99,9 @@ function pairOn(clock: SimulatedClock): TransportPair & { readonly server: Endpo
   };
 }
 
-transportContract('an endpoint written for version 0.1.0', async () => pairOn(new SimulatedClock()));
+transportContract('an endpoint with only the required members', async () => pairOn(new SimulatedClock()));
 
-describe('an endpoint written for version 0.1.0', () => {
+describe('an endpoint with only the required members', () => {
   it('carries calls with small and large messages on one connection, also after a long silence', async () => {
     const clock = new SimulatedClock();
     const pair = pairOn(clock);
@@ -144,13 +122,5 @@ describe('an endpoint written for version 0.1.0', () => {
     await channel.close();
     server.close();
     await pair.close();
-  });
-
-  it('is rejected where a deny list has to apply', () => {
-    const { server } = pairOn(new SimulatedClock());
-    const access = new AccessControl();
-    access.replace({ rules: [], denied: [testIdentity('client', 'c1').fingerprint] });
-    // @ts-expect-error Only an endpoint with `denyCertificates` is accepted.
-    expect(() => access.denyAt([server])).to.throw(/denyCertificates/);
   });
 });
