@@ -164,7 +164,7 @@ async function answerTo(options: AnswerContext, request: IncomingMessage): Promi
 
 /** Yields to the event loop between the two parts, because each takes milliseconds. */
 async function metricsOf(node: NodeView): Promise<string> {
-  const own = await formatMetrics({ metrics: () => node.metrics() });
+  const own = await formatMetrics(node);
   await nextIteration();
   return own + (await formatProcessMetrics());
 }

@@ -184,12 +184,12 @@ export class WorkerGossip {
     await gossip.join(this.deps.seeds(), { timeoutMs: 0 });
   }
 
-  private addressFrom(observed: string | undefined): SocketAddress {
+  private addressFrom(observed: string): SocketAddress {
     const { advertise } = this.deps;
     if (!isWildcard(advertise.host)) return advertise;
     // The port is correct, because connections to seeds use the socket that this worker listens on.
-    const host = observed?.replace(/:\d+$/, '').replace(/^\[|\]$/g, '');
-    if (host === undefined || host === '') throw RpcError.of('NOT_CONNECTED', 'its own address is not known yet');
+    const host = observed.replace(/:\d+$/, '').replace(/^\[|\]$/g, '');
+    if (host === '') throw RpcError.of('NOT_CONNECTED', 'its own address is not known yet');
     return { host: unmapIpv4(host), port: advertise.port };
   }
 

@@ -296,12 +296,9 @@ export class Registration {
    * The interval counts from `sentMs`, because the lease may have been renewed as soon as the request was sent, however late
    * the answer was. A director's round can only shorten it.
    */
-  private nextRenewalMs(sentMs: number, leaseMs: number, roundInMs: number | undefined): number {
-    const { clock, random, renewRatio } = this.deps;
-    const intervalMs = leaseMs * renewRatio;
-    if (roundInMs !== undefined) return Math.min(sentMs + intervalMs, clock.nowMs() + roundInMs);
-    // Without rounds, jitter keeps thousands of workers that started together from renewing together.
-    return sentMs + intervalMs * (0.9 + 0.1 * random.float());
+  private nextRenewalMs(sentMs: number, leaseMs: number, roundInMs: number): number {
+    const { clock, renewRatio } = this.deps;
+    return Math.min(sentMs + leaseMs * renewRatio, clock.nowMs() + roundInMs);
   }
 
   /** Sleeps until the next renewal is due. */
