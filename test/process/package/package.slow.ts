@@ -128,6 +128,7 @@ describe('the npm package', () => {
       .flatMap(([, map]) => (JSON.parse(`${map}`) as { sources: string[] }).sources)
       .flatMap((source) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(source)?.[1] ?? []);
     expect([...new Set(mapped)], 'bundled packages').to.have.members([
+      'denque',
       'fastest-levenshtein',
       'koffi',
       'protobufjs',
