@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { type Clock, FlotillaError, type Random } from '../../base/index.js';
 import { systemClock, systemRandom } from '../../system/index.js';
 import { diskError } from './errors.js';
-import { type FileSystem, toPromise } from './files/file-system.js';
+import { createDurably, type FileSystem } from './files/file-system.js';
 import { type KernelLock, probeKernelLock, takeKernelLock } from './kernel-lock.js';
 import { hostOf, type ProcessName, type ProcessTable, systemProcesses } from './lock-holders.js';
 
@@ -110,12 +110,7 @@ async function lockByFile(
 async function createLockFile(files: FileSystem, content: string, nonce: string): Promise<boolean> {
   const draft = `${LOCK_NAME}.${nonce}`;
   try {
-    const file = await files.create(draft);
-    try {
-      await toPromise((done) => file.writeDurably(Buffer.from(content), 0, done));
-    } finally {
-      await file.close();
-    }
+    await createDurably(files, draft, Buffer.from(content));
     await files.link(draft, LOCK_NAME);
     return true;
   } catch (error) {

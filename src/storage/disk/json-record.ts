@@ -1,7 +1,7 @@
 import { FlotillaError } from '../../base/index.js';
 import type { DurableRecord } from '../durable-record.js';
 import { diskError, isMissing } from './errors.js';
-import { type FileSystem, toPromise } from './files/file-system.js';
+import { createDurably, type FileSystem } from './files/file-system.js';
 
 /** A record in a readable JSON file. A write goes to a temporary file, which then replaces the old one. */
 export class JsonRecord implements DurableRecord {
@@ -45,12 +45,7 @@ export class JsonRecord implements DurableRecord {
     const { files, name } = this;
     const draft = `${name}.tmp`;
     try {
-      const file = await files.create(draft);
-      try {
-        await toPromise((done) => file.writeDurably(bytes, 0, done));
-      } finally {
-        await file.close();
-      }
+      await createDurably(files, draft, bytes);
       await files.rename(draft, name);
       await files.syncDirectory();
     } catch (error) {

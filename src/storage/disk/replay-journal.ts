@@ -2,7 +2,7 @@ import type { Clock, Logger } from '../../base/index.js';
 import { systemCrc32 } from '../../system/index.js';
 import { LogDamage } from '../wal/log-damage.js';
 import { decodeSegmentHeader, HEADER_BYTES, type SegmentHeader, segmentName } from '../wal/segment-header.js';
-import { type DiskFile, type FileSystem, toPromise } from './files/file-system.js';
+import { type DiskFile, type FileSystem, toPromise, withFile } from './files/file-system.js';
 import { readSegments } from './log/recover-segments.js';
 import { segmentsAmong, sparesAmong } from './log/spare-segment.js';
 
@@ -61,15 +61,12 @@ async function applyJournaledWrites(logOf: ReplayOptions['logOf'], writes: reado
   const log = await logOf(segmentId.group);
   const name = segmentName(segmentId.sequence);
   if (!(await log.list()).includes(name)) return;
-  const file = await log.open(name);
-  try {
+  await withFile(log.open(name), async (file) => {
     if (!(await isSame(file, segmentId))) return;
     for (const { position, bytes } of coalesce(writes)) {
       await toPromise((done) => file.writeDurably(bytes, position, done));
     }
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 async function isSame(file: DiskFile, { group, sequence, incarnation }: JournaledWrite['segmentId']): Promise<boolean> {

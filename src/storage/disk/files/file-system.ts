@@ -66,3 +66,21 @@ export function toPromise(start: (done: Done) => void): Promise<void> {
     start((error) => (error === undefined ? resolve() : reject(error)));
   });
 }
+
+/** Calls `use` with a file once it is open, and closes the file afterwards. */
+export async function withFile<File extends ReadableFile, T>(
+  opened: Promise<File>,
+  use: (file: File) => Promise<T>,
+): Promise<T> {
+  const file = await opened;
+  try {
+    return await use(file);
+  } finally {
+    await file.close();
+  }
+}
+
+/** Creates a file with durable content. Its name is not durable yet. */
+export function createDurably(files: FileSystem, name: string, bytes: Uint8Array): Promise<void> {
+  return withFile(files.create(name), (file) => toPromise((done) => file.writeDurably(bytes, 0, done)));
+}

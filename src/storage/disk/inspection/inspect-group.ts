@@ -5,7 +5,7 @@ import { LogDamage } from '../../wal/log-damage.js';
 import { LogRecovery, otherVersion } from '../../wal/recovery.js';
 import { decodeSegmentHeader } from '../../wal/segment-header.js';
 import { isMissing } from '../errors.js';
-import type { ReadableDirectory, ReadableFile } from '../files/file-system.js';
+import { type ReadableDirectory, type ReadableFile, withFile } from '../files/file-system.js';
 import { segmentsAmong, sparesAmong } from '../log/spare-segment.js';
 import { SnapshotFileReader } from '../snapshots/file.js';
 import { parseSnapshotName } from '../snapshots/format.js';
@@ -136,9 +136,8 @@ async function inspectOnce({ path, log, snapshots, group }: GroupDirectories, cr
 async function inspectSpare(log: ReadableDirectory, names: readonly string[]): Promise<GroupInspection['spare']> {
   const spare = { files: 0, sizeBytes: 0 };
   for (const name of sparesAmong(names)) {
-    const file = await log.open(name);
     spare.files += 1;
-    spare.sizeBytes += await file.sizeBytes().finally(() => file.close());
+    spare.sizeBytes += await withFile(log.open(name), (file) => file.sizeBytes());
   }
   return spare;
 }
@@ -260,8 +259,9 @@ async function inspectSnapshots(files: ReadableDirectory, group: number, crc32: 
   const unfinished = names.filter((name) => ['tmp', 'part'].some((end) => parseSnapshotName(name, end) !== undefined));
   const found: SnapshotInspection[] = [];
   for (const name of complete)
-    found.push(await withFile(files, name, (file) => verify(file, files.path, name, group, crc32)));
-  for (const name of unfinished) found.push(await withFile(files, name, (file) => measure(file, files.path, name)));
+    found.push(await withFile(files.open(name), (file) => verify(file, files.path, name, group, crc32)));
+  for (const name of unfinished)
+    found.push(await withFile(files.open(name), (file) => measure(file, files.path, name)));
   return found;
 }
 
@@ -293,19 +293,6 @@ async function measure(file: ReadableFile, directory: string, name: string): Pro
 function numbersOf(name: string): { index: number; term: number } {
   const ending = name.slice(name.lastIndexOf('.') + 1);
   return parseSnapshotName(name, ending) ?? { index: 0, term: 0 };
-}
-
-async function withFile<T>(
-  files: ReadableDirectory,
-  name: string,
-  use: (file: ReadableFile) => Promise<T>,
-): Promise<T> {
-  const file = await files.open(name);
-  try {
-    return await use(file);
-  } finally {
-    await file.close();
-  }
 }
 
 const REBUILD =

@@ -4,6 +4,7 @@ import { FlotillaError, silentLogger } from '../../../base/index.js';
 import { syncNameOf, systemClock } from '../../../system/index.js';
 import { DataDirLock } from '../data-dir-lock.js';
 import { diskError, isMissing } from '../errors.js';
+import { withFile } from '../files/file-system.js';
 import { NodeFileSystem } from '../files/node-file-system.js';
 import { truncateTornTail } from '../log/recover-segments.js';
 import { JOURNAL, replayJournal } from '../replay-journal.js';
@@ -87,12 +88,7 @@ async function repairGroup({ group, directory, problems }: GroupInspection): Pro
 
 async function cut(directory: string, { file, offset, endOffset = offset }: LogProblem): Promise<void> {
   const files = await NodeFileSystem.at(join(directory, 'log'));
-  const opened = await files.open(basename(file));
-  try {
-    await truncateTornTail(opened, { from: offset, to: endOffset });
-  } finally {
-    await opened.close();
-  }
+  await withFile(files.open(basename(file)), (opened) => truncateTornTail(opened, { from: offset, to: endOffset }));
 }
 
 /**

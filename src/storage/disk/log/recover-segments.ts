@@ -1,7 +1,7 @@
 import { type Clock, type Logger, WorkSlices } from '../../../base/index.js';
 import { systemCrc32 } from '../../../system/index.js';
 import { LogRecovery, type RecoveredLog } from '../../wal/recovery.js';
-import { type DiskFile, type FileSystem, toPromise } from '../files/file-system.js';
+import { type DiskFile, type FileSystem, toPromise, withFile } from '../files/file-system.js';
 
 /** Where a log is, and what reading it needs. */
 export interface LogSource {
@@ -41,14 +41,11 @@ export async function readSegments(
 
 /** Reads a file into `buffer` if it has the same size. Allocating 64 MiB blocks the event loop for 20 to 50 ms. */
 async function readInto(buffer: Buffer, files: FileSystem, name: string): Promise<Buffer> {
-  const file = await files.openToRead(name);
-  try {
+  return await withFile(files.openToRead(name), async (file) => {
     const sizeBytes = await file.sizeBytes();
     const into = buffer.length === sizeBytes ? buffer : Buffer.allocUnsafeSlow(sizeBytes);
     return into.subarray(0, await file.readInto(into, 0));
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /**

@@ -9,7 +9,7 @@ import type {
 } from '../../../raft/index.js';
 import { systemCrc32 } from '../../../system/index.js';
 import { diskError, isMissing } from '../errors.js';
-import type { DiskFile, FileSystem, ReadableFile } from '../files/file-system.js';
+import { type DiskFile, type FileSystem, withFile } from '../files/file-system.js';
 import { readHead, SnapshotFileReader, SnapshotFileWriter } from './file.js';
 import { damaged, parseSnapshotName, snapshotName } from './format.js';
 
@@ -55,7 +55,7 @@ export class DiskSnapshotStore implements SnapshotStore {
   async save(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>): Promise<StoredSnapshot> {
     const name = snapshotName(meta, 'tmp');
     try {
-      await this.withFile(this.files.create(name), async (file) => {
+      await withFile(this.files.create(name), async (file) => {
         const writer = await SnapshotFileWriter.begin(file, this.group, meta, systemCrc32);
         try {
           for await (const chunk of chunks) await writer.write(chunk);
@@ -144,7 +144,7 @@ export class DiskSnapshotStore implements SnapshotStore {
   }
 
   private verified(name: string, check: 'whole' | 'ends'): Promise<StoredSnapshot> {
-    return this.withFile(this.files.openToRead(name), async (file) => {
+    return withFile(this.files.openToRead(name), async (file) => {
       const reader = await SnapshotFileReader.open(file, this.pathOf(name), this.group, systemCrc32);
       if (check === 'whole') await reader.verify();
       return { meta: reader.meta, ...reader.foot };
@@ -177,18 +177,6 @@ export class DiskSnapshotStore implements SnapshotStore {
 
   private async namesOf(ending: string): Promise<string[]> {
     return (await this.files.list()).filter((name) => parseSnapshotName(name, ending) !== undefined);
-  }
-
-  private async withFile<File extends ReadableFile, T>(
-    opened: Promise<File>,
-    use: (file: File) => Promise<T>,
-  ): Promise<T> {
-    const file = await opened;
-    try {
-      return await use(file);
-    } finally {
-      await file.close();
-    }
   }
 }
 
