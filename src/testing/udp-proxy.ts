@@ -1,4 +1,5 @@
 import { createSocket, type Socket } from 'node:dgram';
+import { once } from 'node:events';
 import { formatAddress, Prng, type SocketAddress } from '../base/index.js';
 import { performance } from '../system/index.js';
 import { PreciseQueue } from './precise-queue.js';
@@ -100,14 +101,11 @@ export class UdpProxy {
   static async start(options: UdpProxyOptions): Promise<UdpProxy> {
     const proxy = new UdpProxy(options);
     const listen = options.listen ?? { host: loopbackOf(options.target), port: 0 };
-    await new Promise<void>((resolve, reject) => {
-      proxy.listener.once('error', (error) => {
-        proxy.listener.close();
-        reject(error);
-      });
-      proxy.listener.bind(listen.port, listen.host, resolve);
+    proxy.listener.bind(listen.port, listen.host);
+    await once(proxy.listener, 'listening').catch((error: unknown) => {
+      proxy.listener.close();
+      throw error;
     });
-    proxy.listener.removeAllListeners('error');
     proxy.listener.on('error', ignore);
     enlargeBuffers(proxy.listener);
     proxy.boundAddress = { host: listen.host, port: proxy.listener.address().port };
