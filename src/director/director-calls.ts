@@ -21,10 +21,7 @@ export class DirectorCalls {
     const address = this.deps.addressOf(to);
     if (address === undefined) throw RpcError.of('NO_LEADER', `the address of director ${to} is not known`);
     const call: RunningCall = { to, address, moved: new AbortController() };
-    const { signal, unlink } = linkSignals(
-      call.moved.signal,
-      ...(options.signal === undefined ? [] : [options.signal]),
-    );
+    const { signal, unlink } = linkSignals(call.moved.signal, options.signal);
     this.running.add(call);
     try {
       return await this.deps.channels.use({ address, role: 'director', id: to }, (channel) =>

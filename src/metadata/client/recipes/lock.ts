@@ -1,5 +1,6 @@
-import { brandClass, type Clock, linkSignals, OPTION, OptionReader, RpcError } from '../../../base/index.js';
+import { brandClass, type Clock, linkSignals, RpcError } from '../../../base/index.js';
 import { bytesOfValue, type MetadataValue } from '../entry.js';
+import { LOCK_OPTIONS } from '../options.js';
 import { type LockQueue, leaseLost, type QueuePlace } from './lock-queue.js';
 
 export interface LockOptions {
@@ -74,7 +75,7 @@ export class MetadataLock implements AsyncDisposable {
  * @throws RpcError `DEADLINE` after `timeoutMs`, `LOCK_LOST`, `CANCELLED_BY_CALLER`, or any write error
  */
 export async function acquire(queue: LockQueue, options: LockOptions, clock: Clock): Promise<QueuePlace> {
-  const { ttlMs = LOCK_TTL_MS, timeoutMs, signal, value = '' } = OPTIONS.read(options);
+  const { ttlMs = LOCK_TTL_MS, timeoutMs, signal, value = '' } = LOCK_OPTIONS.read(options);
   const bytes = bytesOfValue(value);
   const timeout = new AbortController();
   const timer =
@@ -83,7 +84,7 @@ export async function acquire(queue: LockQueue, options: LockOptions, clock: Clo
       : clock.setTimer(timeoutMs, () =>
           timeout.abort(RpcError.of('DEADLINE', `not free within ${timeoutMs} ms`, { maybeExecuted: false })),
         );
-  const { signal: ending, unlink } = linkSignals(timeout.signal, ...(signal === undefined ? [] : [signal]));
+  const { signal: ending, unlink } = linkSignals(timeout.signal, signal);
   try {
     const place = await queue.join(bytes, ttlMs, ending);
     try {
@@ -103,7 +104,7 @@ export async function acquire(queue: LockQueue, options: LockOptions, clock: Clo
 
 /** Joins the queue, and leaves immediately unless the entry is at its head. */
 export async function tryAcquire(queue: LockQueue, options: LockOptions): Promise<QueuePlace | undefined> {
-  const { ttlMs = LOCK_TTL_MS, signal, value = '' } = OPTIONS.read(options);
+  const { ttlMs = LOCK_TTL_MS, signal, value = '' } = LOCK_OPTIONS.read(options);
   const place = await queue.join(bytesOfValue(value), ttlMs, signal);
   try {
     if ((await queue.predecessorOf(place, signal ?? new AbortController().signal)) === undefined) return place;
@@ -130,8 +131,3 @@ function reasonOf({ reason }: AbortSignal): RpcError {
 }
 
 const LOCK_TTL_MS = 10_000;
-const OPTIONS = new OptionReader('KV_INVALID', {
-  timeoutMs: OPTION.duration,
-  ttlMs: OPTION.duration,
-  signal: OPTION.signal,
-});
