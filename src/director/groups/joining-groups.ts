@@ -8,6 +8,7 @@ import {
   pause,
   type Random,
   RpcError,
+  waitAtMost,
 } from '../../base/index.js';
 import { bootstrapGroup, type ClusterConfig, type GroupId, type RaftGroup } from '../../raft/index.js';
 import type { DirectorStorage, UserGroup } from '../storage.js';
@@ -301,15 +302,13 @@ export class JoiningGroups {
   /** Waits until the group has been bootstrapped, but at most for `timeoutMs`. */
   private async untilBootstrapped(group: number, timeoutMs: number): Promise<void> {
     const { records, clock } = this.deps;
-    const done = new AbortController();
+    const bootstrapped = deferred<void>();
     const check = (): void => {
-      if (records.bootstrapRecord(group) !== undefined || this.ended.signal.aborted) done.abort();
+      if (records.bootstrapRecord(group) !== undefined) bootstrapped.resolve();
     };
     const stopListening = records.onChange(check);
-    this.ended.signal.addEventListener('abort', check, { once: true });
     check();
-    await pause(clock, timeoutMs, done.signal);
-    this.ended.signal.removeEventListener('abort', check);
+    await waitAtMost(clock, timeoutMs, bootstrapped.promise, this.ended.signal);
     stopListening();
   }
 
