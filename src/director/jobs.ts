@@ -1,7 +1,7 @@
 import { isTransient, linkSignals, messageOf, type NodeId, RpcError, type Timer, waitAtMost } from '../base/index.js';
 import type { BrokerDependencies, JobBroker } from '../jobs/broker/index.js';
 import { type JobObstacles, type JobOperation, type JobRequest, JobService } from '../jobs/protocol/index.js';
-import { JOB_KEYS, singleKey } from '../metadata/index.js';
+import { JOB_KEYS } from '../metadata/index.js';
 import type { Metric } from '../observability/index.js';
 import {
   type CallContext,
@@ -55,15 +55,7 @@ export class DirectorJobs {
 
   /** Whether the cluster has ever had a job, according to this director's replica. */
   get areUsed(): boolean {
-    const op = {
-      type: 'range',
-      range: singleKey(JOB_KEYS.leader),
-      limit: 1,
-      revision: 0,
-      keysOnly: true,
-      countOnly: false,
-    } as const;
-    return this.deps.metadata.machine.range(op, 'cluster').count > 0;
+    return this.deps.metadata.machine.get(JOB_KEYS.leader) !== undefined;
   }
 
   /** Answers a request, wherever the leader is. */

@@ -6,6 +6,7 @@ import {
   type Clock,
   formatAddress,
   isLoopback,
+  isWildcard,
   type PeerIdentity,
   pollUntil,
   Quota,
@@ -175,8 +176,7 @@ export class EtcdGateway {
 
   /** The URL for clients. `host` replaces a wildcard address. */
   urlFor(host: string): string {
-    const isWildcard = this.address.host === '0.0.0.0' || this.address.host === '::';
-    const address = formatAddress(isWildcard ? { host, port: this.address.port } : this.address);
+    const address = formatAddress(isWildcard(this.address.host) ? { host, port: this.address.port } : this.address);
     return `${this.allowsPlaintext ? 'http' : 'https'}://${address}`;
   }
 

@@ -44,11 +44,13 @@ export {
   type PutOp,
   type RangeOp,
   type ReadCommand,
+  rangeOp,
   type TxnCommand,
   type TxnOp,
   type TxnStep,
 } from './protocol/command.js';
 export { encodeRequest } from './protocol/command-codec.js';
+export { jsonPut, readJson } from './protocol/json-records.js';
 export { keyOfText } from './protocol/key-text.js';
 export {
   ALL_KEYS,

@@ -16,16 +16,17 @@ import {
 } from '../../access/index.js';
 import { type Clock, type Logger, RpcError } from '../../base/index.js';
 import {
+  jsonPut,
   KeyLimits,
   type KeyValue,
   type MetadataStore,
   RESERVED_PREFIX,
+  readJson,
   WatchedRecords,
   writeRecord,
 } from '../../metadata/index.js';
 import type { DirectorDirectory } from '../../registry/index.js';
 import type { CallPeer } from '../../rpc/index.js';
-import { jsonPut, readJson } from '../json-records.js';
 import type { DirectorStorage } from '../storage.js';
 
 export interface AccessRecordsDependencies {

@@ -8,13 +8,14 @@ import { type Clock, FlotillaError, type Logger, messageOf, type NodeId, retryTr
 import type { BackupSettings } from '../../config/index.js';
 import {
   type Comparison,
+  jsonPut,
   type KeyValue,
   type MetadataStore,
   RESERVED_PREFIX,
+  readJson,
   singleKey,
   WatchedRecords,
 } from '../../metadata/index.js';
-import { jsonPut, readJson } from '../json-records.js';
 import { RecurringTask } from '../recurring-task.js';
 import type { Backup } from './backup.js';
 import { BackupFolder, type StoredBackup } from './backup-folder.js';

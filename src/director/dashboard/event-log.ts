@@ -3,16 +3,17 @@ import { type Clock, type Logger, waitAtMost } from '../../base/index.js';
 import type { EventView } from '../../dashboard/index.js';
 import type { MembershipEvent } from '../../gossip/index.js';
 import {
+  jsonPut,
   type KeyValue,
   type MetadataStore,
   RESERVED_PREFIX,
+  readJson,
   type TxnOp,
   WatchedRecords,
 } from '../../metadata/index.js';
 import type { RegistryStore } from '../../registry/index.js';
 import type { DirectorGossip } from '../gossip.js';
 import type { DirectorGroups } from '../groups/director-groups.js';
-import { jsonPut, readJson } from '../json-records.js';
 import type { GossipKeys } from '../keys/gossip-keys.js';
 import type { TicketKeys } from '../keys/ticket-keys.js';
 import { RecurringTask } from '../recurring-task.js';

@@ -2,15 +2,16 @@ import * as v from 'valibot';
 import { LIMITS, Listeners, type NodeId } from '../../base/index.js';
 import {
   type Comparison,
+  jsonPut,
   type KeyValue,
   type MetadataStore,
   prefixRange,
   RESERVED_PREFIX,
+  readJson,
   singleKey,
   type TxnOp,
   WatchedRecords,
 } from '../../metadata/index.js';
-import { jsonPut, readJson } from '../json-records.js';
 import { founderClaims } from '../members/member-id-claims.js';
 
 /** Announces that a director was started with a group that has not been bootstrapped. */
@@ -105,7 +106,7 @@ export class GroupRecords {
    */
   async found(group: number, by: readonly GroupAnnouncement[]): Promise<boolean> {
     const compare = by.map(({ node }) => {
-      const operand = this.revisionOf(group, node);
+      const operand = this.watched.revisionOf(`${group}/${node}`);
       return { target: 'modRevision', key: announcementKey(group, node), operator: '=', operand } as const;
     });
     const founders = Object.fromEntries(by.map(({ node, dataId }) => [node, dataId]));
@@ -135,11 +136,6 @@ export class GroupRecords {
     this.listeners.clear();
   }
 
-  private revisionOf(group: number, node: NodeId): number {
-    const found = this.watched.records.get(`${group}/${node}`);
-    return found?.type === 'announcement' ? found.revision : 0;
-  }
-
   /** Executes `thenOps` if none of the groups has been bootstrapped. @returns whether they were executed */
   private async writeOnce(
     groups: readonly number[],
@@ -160,7 +156,6 @@ export type GroupRecordsDependencies = Pick<MetadataStore, 'execute' | 'group' |
 type StoredAnnouncement = GroupAnnouncement & {
   readonly type: 'announcement';
   readonly group: number;
-  readonly revision: number;
 };
 type StoredGroupRecord = (BootstrapRecord & { readonly type: 'founding' }) | StoredAnnouncement;
 
@@ -180,12 +175,12 @@ function announcementKey(group: number, node: NodeId): string {
   return `${GROUPS_PREFIX}${group}/${node}`;
 }
 
-function decodeRecord({ key, value, modRevision }: KeyValue): StoredGroupRecord | undefined {
+function decodeRecord({ key, value }: KeyValue): StoredGroupRecord | undefined {
   const [id = '', node] = key.slice(GROUPS_PREFIX.length).split('/');
   return readJson(value, (json): StoredGroupRecord => {
     if (node === undefined) return { type: 'founding', ...v.parse(bootstrapSchema, json) };
     const announced = v.parse(announcementSchema, json);
-    return { type: 'announcement', group: Number(id), node: node as NodeId, ...announced, revision: modRevision };
+    return { type: 'announcement', group: Number(id), node: node as NodeId, ...announced };
   });
 }
 

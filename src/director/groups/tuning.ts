@@ -4,11 +4,11 @@ import {
   type KeyValue,
   type MetadataStore,
   RESERVED_PREFIX,
+  readJson,
   WatchedRecords,
   writeRecord,
 } from '../../metadata/index.js';
 import type { RaftGroupOptions } from '../../raft/index.js';
-import { readJson } from '../json-records.js';
 import { groupOptions } from './options.js';
 
 /** The options that can change while the cluster runs. */

@@ -1,6 +1,12 @@
 import { type Clock, Listeners, type Logger, type Random, RpcError, type Timer } from '../../base/index.js';
-import { type KeyValue, type MetadataStore, RESERVED_PREFIX, WatchedRecords } from '../../metadata/index.js';
-import { jsonPut, readJson } from '../json-records.js';
+import {
+  jsonPut,
+  type KeyValue,
+  type MetadataStore,
+  RESERVED_PREFIX,
+  readJson,
+  WatchedRecords,
+} from '../../metadata/index.js';
 
 export interface GossipKeysDependencies {
   readonly metadata: Pick<MetadataStore, 'execute' | 'group' | 'machine' | 'watch'>;
@@ -37,7 +43,7 @@ export class GossipKeys {
   constructor(deps: GossipKeysDependencies) {
     this.deps = deps;
     this.watched = new WatchedRecords(deps.metadata, GOSSIP_PREFIX, decodeKeys, () => this.changed());
-    this.stopListening = deps.metadata.group.onLeadership(() => this.plan(0));
+    this.stopListening = deps.metadata.group.onLeadership(() => this.plan());
     this.changed();
   }
 
@@ -77,11 +83,11 @@ export class GossipKeys {
       this.deps.onKeys(stored);
       this.changes.emit(stored.version);
     }
-    this.plan(this.deps.stepMs);
+    this.plan();
   }
 
   /** The leader takes the next step once all nodes have had time to learn of the previous one. */
-  private plan(delayMs: number): void {
+  private plan(): void {
     const { metadata, clock, stepMs } = this.deps;
     this.timer?.cancel();
     this.timer = undefined;
@@ -89,7 +95,7 @@ export class GossipKeys {
     const { stored } = this;
     if (stored?.step === 'stable') return;
     // A new leader does not know when the last step was taken, so it waits the full interval again.
-    const waitMs = stored === undefined ? 0 : Math.max(delayMs, stepMs);
+    const waitMs = stored === undefined ? 0 : stepMs;
     this.timer = clock.setTimer(waitMs, () => void this.advance(), { unref: true });
   }
 
@@ -102,7 +108,7 @@ export class GossipKeys {
       else if (stored.step === 'used') await this.write({ step: 'stable', keys: stored.keys.slice(0, 1) }, stored);
     } catch (thrown) {
       this.deps.logger.debug({ error: RpcError.from(thrown).message }, 'the gossip keys could not be updated yet');
-      if (!this.isClosed) this.timer = this.deps.clock.setTimer(RETRY_MS, () => this.plan(0), { unref: true });
+      if (!this.isClosed) this.timer = this.deps.clock.setTimer(RETRY_MS, () => this.plan(), { unref: true });
     }
   }
 

@@ -12,13 +12,14 @@ import {
 import {
   ClusterTime,
   type Comparison,
+  jsonPut,
   type KeyValue,
   type MetadataStore,
   RESERVED_PREFIX,
+  readJson,
   WatchedRecords,
 } from '../../metadata/index.js';
 import type { TicketKey, WorkerTicketKeys } from '../../registry/index.js';
-import { jsonPut, readJson } from '../json-records.js';
 
 export interface TicketKeysDependencies {
   /** This director. */

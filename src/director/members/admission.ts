@@ -1,6 +1,6 @@
 import type { AdmissionReply, AdmissionRequest } from '../../admin/index.js';
 import { type NodeId, parseAddress, RpcError } from '../../base/index.js';
-import { type MetadataStore, singleKey } from '../../metadata/index.js';
+import { type MetadataStore, rangeOp, singleKey } from '../../metadata/index.js';
 import { type DirectorGroups, METADATA_GROUP } from '../groups/director-groups.js';
 import type { GroupRecords } from '../groups/records.js';
 import type { ClusterRecord } from '../node-record.js';
@@ -96,16 +96,7 @@ export class MemberAdmission {
       type: 'txn',
       compare: [{ target: 'exists', key: claimKey(group, member), operand: false }],
       thenOps: [claimPut(group, member, claim)],
-      elseOps: [
-        {
-          type: 'range',
-          range: singleKey(claimKey(group, member)),
-          limit: 1,
-          revision: 0,
-          keysOnly: false,
-          countOnly: false,
-        },
-      ],
+      elseOps: [rangeOp(singleKey(claimKey(group, member)), { limit: 1 })],
     });
     if (answer.type !== 'txn' || answer.succeeded) return;
     const [found] = answer.replies;

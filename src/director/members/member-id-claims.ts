@@ -1,8 +1,7 @@
 import * as v from 'valibot';
 import type { NodeId } from '../../base/index.js';
-import type { PutOp } from '../../metadata/index.js';
+import { jsonPut, type PutOp, readJson } from '../../metadata/index.js';
 import { METADATA_GROUP } from '../groups/director-groups.js';
-import { jsonPut, readJson } from '../json-records.js';
 
 /** The data directory that owns a member id. */
 export interface MemberIdClaim {

@@ -1,6 +1,6 @@
 import { type EtcdAccountRecord, type EtcdAccounts, etcdAccountKey } from '../../access/index.js';
 import { KeyedSemaphore } from '../../base/index.js';
-import { singleKey, type TxnOp } from '../../metadata/index.js';
+import { jsonPut, singleKey, type TxnOp } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError, etcdErrorOf } from '../errors.js';
 import type { Changes } from './changes.js';
@@ -49,16 +49,8 @@ export class AccountWriter {
     const counted = { type: 'state', value: { isEnabled, revision: revision + 1, enabledAt } } as const;
     const records = changes.some(({ type }) => type === 'state') ? changes : [...changes, counted];
     const key = etcdAccountKey(counted);
-    const get = {
-      type: 'range',
-      range: singleKey(key),
-      limit: 1,
-      revision: 0,
-      keysOnly: true,
-      countOnly: false,
-    } as const;
     try {
-      const operand = store.machine.range(get, 'cluster').items[0]?.modRevision ?? 0;
+      const operand = store.machine.get(key)?.modRevision ?? 0;
       const compare = [{ target: 'modRevision', key, operator: '=', operand }] as const;
       const { answer } = await store.execute(
         { type: 'txn', compare, thenOps: records.map(opOf), elseOps: [] },
@@ -74,7 +66,7 @@ export class AccountWriter {
 function opOf(record: EtcdAccountRecord): TxnOp {
   const key = etcdAccountKey(record);
   if (record.value === undefined) return { type: 'delete', range: singleKey(key), returnPrevious: false };
-  return { type: 'put', key, value: Buffer.from(JSON.stringify(record.value)), lease: 0, returnPrevious: false };
+  return jsonPut(key, record.value);
 }
 
 /** Deleting a role changes all users that have it. */

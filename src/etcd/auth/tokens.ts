@@ -1,7 +1,7 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { EtcdAccounts } from '../../access/index.js';
 import { FairTable } from '../../base/index.js';
-import { RESERVED_PREFIX, singleKey } from '../../metadata/index.js';
+import { RESERVED_PREFIX } from '../../metadata/index.js';
 import type { EtcdHost } from '../context.js';
 
 /** What a valid token stands for. */
@@ -81,9 +81,7 @@ export class Tokens {
   }
 
   private key(): Uint8Array | undefined {
-    const range = singleKey(KEY);
-    const op = { type: 'range', range, limit: 1, revision: 0, keysOnly: false, countOnly: false } as const;
-    return this.host.store.machine.range(op, 'cluster').items[0]?.value;
+    return this.host.store.machine.get(KEY)?.value;
   }
 }
 

@@ -1,4 +1,4 @@
-import { type KeyValue, keyOfText, type MetadataUser, singleKey } from '../../metadata/index.js';
+import { type KeyValue, keyOfText, type MetadataUser, rangeOp, singleKey } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError, etcdErrorOf } from '../errors.js';
 import { STATUS } from '../grpc/status.js';
@@ -72,7 +72,7 @@ async function read(
   await context.barrier(TIMEOUT_MS);
   const { machine } = context.host.store;
   const range = singleKey(key);
-  const get = { type: 'range', range, limit: 1, revision: 0, keysOnly: false, countOnly: false } as const;
+  const get = rangeOp(range, { limit: 1 });
   const item = context.read(get, user).items[0];
   if (after === null) return item;
   const revision = /^\d+$/.test(after) ? Number(after) : machine.revision;

@@ -1,4 +1,4 @@
-import { type KvMachine, RESERVED_PREFIX, singleKey } from '../../metadata/index.js';
+import { type KvMachine, RESERVED_PREFIX } from '../../metadata/index.js';
 import { type Int64, int64Of } from '../protobuf/schema.js';
 
 /**
@@ -9,10 +9,10 @@ export class LeaseIds {
   private readonly ids: Int64[] = [];
   private readonly aliases = new Map<Int64, number>();
   /** Where the table is still to be read from. */
-  private machine: Pick<KvMachine, 'range' | 'revision'> | undefined;
+  private machine: Pick<KvMachine, 'get' | 'revision'> | undefined;
 
   /** @param machine has the table of an import, if there was one. Default: an empty table */
-  constructor(machine?: Pick<KvMachine, 'range' | 'revision'>) {
+  constructor(machine?: Pick<KvMachine, 'get' | 'revision'>) {
     this.machine = machine;
   }
 
@@ -56,9 +56,7 @@ export class LeaseIds {
     if (machine === undefined || machine.revision === 0) return;
     this.machine = undefined;
     for (let part = 0; ; part += 1) {
-      const range = singleKey(RECORD_PREFIX + part);
-      const op = { type: 'range', range, limit: 1, revision: 0, keysOnly: false, countOnly: false } as const;
-      const [item] = machine.range(op, 'cluster').items;
+      const item = machine.get(RECORD_PREFIX + part);
       if (item === undefined) return;
       const value = Buffer.from(item.value);
       for (let at = 0; at < value.length; at += 8) this.importId(int64Of(value.readBigInt64BE(at)));

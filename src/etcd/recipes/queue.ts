@@ -5,7 +5,7 @@ import {
   type MetadataUser,
   type PutOp,
   prefixRange,
-  type RangeOp,
+  rangeOp,
   singleKey,
 } from '../../metadata/index.js';
 import type { EtcdContext, RequestOrigin } from '../context.js';
@@ -56,7 +56,7 @@ async function enter(
   const key = `${name}/${context.leaseIds.toExternal(lease).toString(16)}`;
   const put: PutOp = { type: 'put', key, value, lease, returnPrevious: false };
   const { answer, revision } = await context.execute(
-    { type: 'txn', compare: [createdAt(key, 0)], thenOps: [put], elseOps: [rangeOf(singleKey(key))] },
+    { type: 'txn', compare: [createdAt(key, 0)], thenOps: [put], elseOps: [rangeOp(singleKey(key))] },
     call,
   );
   const [reply] = answer.replies;
@@ -115,7 +115,7 @@ export async function holderOf(
 ): Promise<{ readonly holder: KeyValue | undefined; readonly revision: number }> {
   const { first, readAt: revision } = await readQueue(context, name, undefined, call);
   if (first === undefined) return { holder: undefined, revision };
-  const read = rangeOf(singleKey(first.key), revision);
+  const read = rangeOp(singleKey(first.key), { revision });
   return { holder: (await context.schedule(call, () => context.read(read, call.user))).items[0], revision };
 }
 
@@ -207,10 +207,6 @@ function watchOnce(
 
 export function createdAt(key: string, operand: number): Comparison {
   return { target: 'createRevision', key, operator: '=', operand };
-}
-
-function rangeOf(range: RangeOp['range'], revision = 0): RangeOp {
-  return { type: 'range', range, limit: 0, revision, keysOnly: false, countOnly: false };
 }
 
 /** Shared by all calls, because thousands may end when a connection closes. */

@@ -17,6 +17,7 @@ import {
   type KeyValue,
   type MetadataStore,
   prefixRange,
+  rangeOp,
   SKIPPED_PER_STEP,
   singleKey,
   type TxnStep,
@@ -198,18 +199,8 @@ export class Journal {
   }
 
   private range(range: KeyRange): ReturnType<MetadataStore['machine']['range']> {
-    return this.store.machine.range(
-      {
-        type: 'range',
-        range,
-        limit: PAGE_KEYS,
-        revision: 0,
-        keysOnly: false,
-        countOnly: false,
-        skippedMax: SKIPPED_PER_STEP,
-      },
-      'cluster',
-    );
+    const op = { ...rangeOp(range, { limit: PAGE_KEYS }), skippedMax: SKIPPED_PER_STEP };
+    return this.store.machine.range(op, 'cluster');
   }
 }
 

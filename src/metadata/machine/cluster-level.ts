@@ -1,6 +1,7 @@
 import { FlotillaError } from '../../base/index.js';
 import type { KvCommand, PutOp } from '../protocol/command.js';
 import { COMMAND_LEVEL } from '../protocol/command.js';
+import { jsonPut } from '../protocol/json-records.js';
 import { RESERVED_PREFIX } from '../protocol/key-value.js';
 
 /**
@@ -18,8 +19,7 @@ export interface ClusterLevel {
 export const LEVEL_KEY = `${RESERVED_PREFIX}level`;
 
 export function levelPut({ level, version }: ClusterLevel): PutOp {
-  const value = Buffer.from(JSON.stringify({ level, version }));
-  return { type: 'put', key: LEVEL_KEY, value, lease: 0, returnPrevious: false };
+  return jsonPut(LEVEL_KEY, { level, version });
 }
 
 export function setsLevel(command: KvCommand): boolean {

@@ -13,10 +13,11 @@ import {
   LARGE_LEVEL,
   type RangeOp,
   type ReadCommand,
+  rangeOp,
   type SessionStamp,
 } from '../protocol/command.js';
 import { decodeRequest } from '../protocol/command-decoder.js';
-import { JOB_KEYS, type KeyRange, singleKey, withoutReserved } from '../protocol/key-value.js';
+import { JOB_KEYS, type KeyRange, type KeyValue, singleKey, withoutReserved } from '../protocol/key-value.js';
 import type { LeaseOwner } from '../protocol/lease-id.js';
 import { CommandRejection, rejectionOf, TooManyKeys, withRpcErrors } from '../protocol/rejection.js';
 import type { KvAnswer, RangeReply } from '../protocol/reply.js';
@@ -209,6 +210,22 @@ export class KvMachine implements StateMachine {
       checkRequest({ command: op, origin, session: undefined });
       return readRange(this.state, op, origin === 'user', countedMax);
     });
+  }
+
+  /** Reads one key of this member's state. It may be a reserved key. */
+  get(key: string): KeyValue | undefined {
+    return this.range(rangeOp(singleKey(key), { limit: 1 }), 'cluster').items[0];
+  }
+
+  /** Yields all keys of a range, even if they exceed one reply. They may be reserved keys. */
+  *items({ from, to }: KeyRange): Generator<KeyValue> {
+    for (let next = from; ; ) {
+      const { items, more } = this.range(rangeOp({ from: next, to }), 'cluster');
+      yield* items;
+      const last = items.at(-1);
+      if (!more || last === undefined) return;
+      next = `${last.key}\0`;
+    }
   }
 
   /**
@@ -452,8 +469,7 @@ export class KvMachine implements StateMachine {
 
   /** @throws FlotillaError `FORMAT_UNSUPPORTED`, which stops this member before it reaches an unsupported command */
   private readLevel(): void {
-    const op = { type: 'range', range: singleKey(LEVEL_KEY), limit: 1, revision: 0, keysOnly: false, countOnly: false };
-    this.clusterLevel = readLevel(this.range(op as RangeOp, 'cluster').items[0]?.value);
+    this.clusterLevel = readLevel(this.get(LEVEL_KEY)?.value);
   }
 
   private commit(): void {

@@ -42,6 +42,11 @@ export interface RangeOp {
   readonly skippedMax?: number;
 }
 
+/** Reads the keys of a range with their values. By default it reads the latest state, without a limit. */
+export function rangeOp(range: KeyRange, { limit = 0, revision = 0 } = {}): RangeOp {
+  return { type: 'range', range, limit, revision, keysOnly: false, countOnly: false };
+}
+
 export type TxnOp = PutOp | DeleteOp | RangeOp;
 
 /**

@@ -1,7 +1,7 @@
 import { LIMITS, RpcError } from '../../base/index.js';
 import type { KvMachine } from '../machine/kv-machine.js';
 import { BUDGET_LEVEL } from '../machine/versions/visit-budget.js';
-import type { KvCommand, RangeOp } from '../protocol/command.js';
+import { type KvCommand, type RangeOp, rangeOp } from '../protocol/command.js';
 import { isSingleKey, type KeyRange, singleKey } from '../protocol/key-value.js';
 
 /**
@@ -90,7 +90,7 @@ export function replySizeOf(command: KvCommand, machine: Pick<KvMachine, 'range'
   for (const op of returnedBy(command)) {
     if (!readsRanges && op.type === 'range') read = READ_COST_MAX;
     else if (!readsRanges && !isSingleKey(op.range)) previous += LIMITS.kvReplyBytesMax;
-    else if (op.type === 'previous') previous += costOf({ range: op.range, ...READ_ALL }, machine, 0);
+    else if (op.type === 'previous') previous += costOf(rangeOp(op.range), machine, 0);
     else if (read < READ_COST_MAX) read += costOf(op, machine, ITEM_BYTES);
   }
   return { read: Math.min(read, READ_COST_MAX), previous };
@@ -134,7 +134,6 @@ export const MANY_KEYS = 35_000;
 const RANGE_KEYS_MIN = 1_000;
 
 const NOTHING: readonly never[] = [];
-const READ_ALL = { type: 'range', limit: 0, revision: 0, keysOnly: false, countOnly: false } as const;
 const ITEMS_MAX = 1_000;
 const ITEM_BYTES = 512;
 /** A reply full of small items takes about 20 ms; one with two large values takes a fraction of a millisecond. */

@@ -1,5 +1,6 @@
 import { type Clock, isRecord, LIMITS, RpcError } from '../../base/index.js';
 import type { KvCommand, PutOp, TxnStep } from '../protocol/command.js';
+import { readJson } from '../protocol/json-records.js';
 import { keyOfText, textOfKey } from '../protocol/key-text.js';
 import {
   ALL_KEYS,
@@ -151,17 +152,14 @@ function putsIn(steps: readonly TxnStep[]): readonly PutOp[] {
 
 /** A record that this version cannot read is ignored. */
 function parseLimit(value: Uint8Array): KeyLimit | undefined {
-  try {
-    const limit: unknown = JSON.parse(Buffer.from(value).toString());
+  return readJson(value, (limit) => {
     if (!isRecord(limit)) return undefined;
     const { bytesMax, keysMax } = limit;
     return {
       ...(typeof bytesMax === 'number' ? { bytesMax } : {}),
       ...(typeof keysMax === 'number' ? { keysMax } : {}),
     };
-  } catch {
-    return undefined;
-  }
+  });
 }
 
 /** The key range of the records. Backups contain them. */

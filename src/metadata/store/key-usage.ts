@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/index.js';
 import type { KvWatch } from '../machine/watch.js';
-import type { PutOp } from '../protocol/command.js';
-import { type KeyRange, type KeyValue, singleKey } from '../protocol/key-value.js';
+import { type PutOp, rangeOp } from '../protocol/command.js';
+import type { KeyRange, KeyValue } from '../protocol/key-value.js';
 import type { MetadataStore } from './metadata-store.js';
 
 /**
@@ -66,7 +66,7 @@ export class KeyUsage {
   }
 
   private growthOf({ key, value, keepsValue }: PutOp): { readonly bytes: number; readonly keys: number } {
-    const [before] = this.read(singleKey(key), 0, 1);
+    const before = this.metadata.machine.get(key);
     if (before === undefined) return { bytes: key.length + value.length, keys: 1 };
     return { bytes: keepsValue === true ? 0 : value.length - before.value.length, keys: 0 };
   }
@@ -97,7 +97,8 @@ export class KeyUsage {
       this.restart();
       return;
     }
-    const items = this.read({ from: this.next, to: this.range.to }, this.revision, KEYS_PER_ITERATION);
+    const op = rangeOp({ from: this.next, to: this.range.to }, { limit: KEYS_PER_ITERATION, revision: this.revision });
+    const { items } = machine.range(op, 'cluster');
     for (const item of items) this.add(item, 1);
     const last = items.at(-1);
     this.next = last === undefined ? undefined : `${last.key}\u0000`;
@@ -147,11 +148,6 @@ export class KeyUsage {
     this.pending.delete(key);
     this.pendingBytes -= put.bytes;
     this.pendingKeys -= put.keys;
-  }
-
-  private read(range: KeyRange, revision: number, limit: number): readonly KeyValue[] {
-    const op = { type: 'range', range, limit, revision, keysOnly: false, countOnly: false } as const;
-    return this.metadata.machine.range(op, 'cluster').items;
   }
 }
 

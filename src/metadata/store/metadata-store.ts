@@ -3,9 +3,9 @@ import type { CommandSettle, Consistency, LeadershipView, ProposeOptions, Replic
 import { ClusterTime } from '../machine/cluster-time.js';
 import type { KvMachine } from '../machine/kv-machine.js';
 import type { KvWatch, KvWatchOptions } from '../machine/watch.js';
-import type { KvCommand, KvRequest, RangeOp, ReadCommand, SessionStamp } from '../protocol/command.js';
+import type { KvCommand, KvRequest, ReadCommand } from '../protocol/command.js';
 import { encodeRequest } from '../protocol/command-codec.js';
-import type { KvAnswer, KvReply, RangeReply } from '../protocol/reply.js';
+import type { KvAnswer, KvReply } from '../protocol/reply.js';
 import { decodeReply } from '../protocol/reply-codec.js';
 import { encodeReply } from '../protocol/reply-encoder.js';
 import { asUserRequest, countPuts, hasTime, withTime } from '../protocol/request-bytes.js';
@@ -37,16 +37,6 @@ export interface ExecuteOptions {
    * `cluster` may touch reserved keys. Default `cluster`, because only the director itself passes commands as objects;
    * those of clients arrive encoded.
    */
-  readonly origin?: KvRequest['origin'] | undefined;
-  /** Lets the store execute the command once, even if it is proposed twice. Default: none. */
-  readonly session?: SessionStamp | undefined;
-  /** Timeout in milliseconds, waiting for a leader included. Default: that of the group. */
-  readonly timeoutMs?: number | undefined;
-}
-
-export interface RangeOptions {
-  readonly consistency: Consistency;
-  /** Default `cluster`. */
   readonly origin?: KvRequest['origin'] | undefined;
   /** Timeout in milliseconds, waiting for a leader included. Default: that of the group. */
   readonly timeoutMs?: number | undefined;
@@ -124,7 +114,7 @@ export class MetadataStore {
    *   `ReplicatedGroup.propose`
    */
   async execute(command: KvCommand, options: ExecuteOptions = {}): Promise<KvReply> {
-    const request = encodeRequest({ command, origin: options.origin ?? 'cluster', session: options.session });
+    const request = encodeRequest({ command, origin: options.origin ?? 'cluster', session: undefined });
     // The cluster's own commands (leases, keys, members) must not wait behind users' commands.
     const priority = options.origin === 'user' ? 'normal' : 'urgent';
     const proposing = { timeoutMs: options.timeoutMs, priority } as const;
@@ -235,22 +225,11 @@ export class MetadataStore {
   }
 
   /**
-   * Reads a range of this member's state, once it is as fresh as `consistency` requires. `revision` in the result is
-   * that of the state.
-   *
-   * @throws RpcError `KV_COMPACTED`, `KV_REVISION_FUTURE`, `KV_INVALID`, `KV_RESERVED`, `KV_TOO_LARGE`, `NO_LEADER`,
-   *   `OVERLOADED`, `CLOSED`
-   */
-  async range(op: RangeOp, options: RangeOptions): Promise<RangeReply & { readonly revision: number }> {
-    const { consistency, timeoutMs } = options;
-    if (consistency !== 'eventual') await this.group.readBarrier(consistency, { timeoutMs });
-    return { revision: this.machine.revision, ...this.machine.range(op, options.origin ?? 'cluster') };
-  }
-
-  /**
-   * Like {@link range}, for a user's encoded request. Resolves with the encoded reply, which may be an error reply.
+   * Executes a user's encoded range request on this member's state, once that is as fresh as `consistency` requires.
+   * Resolves with the encoded reply, which may be an error reply.
    *
    * @param options.reader under load, users are served round-robin
+   * @throws RpcError `NO_LEADER`, `OVERLOADED`, `DEADLINE`, `CLOSED`
    */
   rangeEncoded(request: Uint8Array, options: UserRangeOptions): Promise<Uint8Array> {
     return this.read(() => this.machine.rangeEncoded(request), request.length, options);

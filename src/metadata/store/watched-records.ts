@@ -1,4 +1,5 @@
 import type { KvWatch } from '../machine/watch.js';
+import { jsonPut } from '../protocol/json-records.js';
 import { type KeyValue, prefixRange, singleKey } from '../protocol/key-value.js';
 
 import type { MetadataStore } from './metadata-store.js';
@@ -49,7 +50,7 @@ export class WatchedRecords<T> {
   private read(): void {
     const found = new Map<string, T>();
     const revisions = new Map<string, number>();
-    for (const item of this.items()) {
+    for (const item of this.metadata.machine.items(prefixRange(this.prefix))) {
       const name = item.key.slice(this.prefix.length);
       const known = this.revisions.get(name) === item.modRevision ? this.byName.get(name) : undefined;
       const record = known ?? this.decode(item);
@@ -59,18 +60,6 @@ export class WatchedRecords<T> {
     }
     this.byName = found;
     this.revisions = revisions;
-  }
-
-  /** One reply holds at most `kvReplyBytesMax`. */
-  private *items(): Generator<KeyValue> {
-    const op = { type: 'range', limit: 0, revision: 0, keysOnly: false, countOnly: false } as const;
-    for (let range = prefixRange(this.prefix); ; ) {
-      const { items, more } = this.metadata.machine.range({ ...op, range }, 'cluster');
-      yield* items;
-      const last = items.at(-1);
-      if (!more || last === undefined) return;
-      range = { from: `${last.key}\0`, to: range.to };
-    }
   }
 
   private watch(): KvWatch {
@@ -113,9 +102,7 @@ export interface RecordWriter extends Pick<MetadataStore, 'execute'> {
  */
 export async function writeRecord(metadata: RecordWriter, key: string, content: unknown): Promise<void> {
   await metadata.execute(
-    content === undefined
-      ? { type: 'delete', range: singleKey(key), returnPrevious: false }
-      : { type: 'put', key, value: Buffer.from(JSON.stringify(content)), lease: 0, returnPrevious: false },
+    content === undefined ? { type: 'delete', range: singleKey(key), returnPrevious: false } : jsonPut(key, content),
   );
   await metadata.group.readBarrier('linearizable');
 }

@@ -15,6 +15,7 @@ import {
   type KvCommand,
   type MetadataStore,
   RESERVED_PREFIX,
+  readJson,
   singleKey,
   WatchedRecords,
 } from '../../metadata/index.js';
@@ -163,16 +164,13 @@ function encodeDirector({ id, address, bulkPort, version, commandLevel, etcd }: 
 }
 
 function decodeDirector(item: KeyValue): DirectorRecord | undefined {
-  try {
-    const record = JSON.parse(Buffer.from(item.value).toString()) as DirectorRecord;
-    const { id, address, bulkPort, version, commandLevel = 1, etcd } = record;
+  return readJson(item.value, (json: unknown) => {
+    const { id, address, bulkPort, version, commandLevel = 1, etcd } = json as DirectorRecord;
     const { host, port } = address;
     if (DIRECTORS_PREFIX + id !== item.key || typeof host !== 'string' || !Number.isInteger(port)) return undefined;
     const own = { id, address: { host, port }, bulkPort, version, commandLevel };
     return typeof etcd === 'string' ? { ...own, etcd } : own;
-  } catch {
-    return undefined;
-  }
+  });
 }
 
 const DIRECTORS_PREFIX = `${RESERVED_PREFIX}directors/`;

@@ -1,5 +1,5 @@
 import { formatAddress, Listeners, type NodeId, type SocketAddress } from '../../base/index.js';
-import type { KeyValue, KvWatch, MetadataStore, WatchEvent } from '../../metadata/index.js';
+import type { KvWatch, MetadataStore, WatchEvent } from '../../metadata/index.js';
 import { recordBytes } from '../record-bytes.js';
 import type { RegistryChange, RemovalCause, WorkerRecord } from '../worker-record.js';
 import { CertificateShares } from './certificate-share.js';
@@ -150,18 +150,11 @@ export class RegisteredWorkers {
 
   private readAll(): Map<NodeId, LeasedWorker> {
     const found = new Map<NodeId, LeasedWorker>();
-    let { from } = REGISTRY_RANGE;
-    for (;;) {
-      const range = { ...REGISTRY_RANGE, from };
-      const read = { type: 'range', range, limit: 0, revision: 0, keysOnly: false, countOnly: false } as const;
-      const { items, more } = this.metadata.machine.range(read, 'cluster');
-      for (const item of items) {
-        const worker = decodeWorker(item);
-        if (worker !== undefined) found.set(worker.record.id, worker);
-      }
-      if (!more) return found;
-      from = `${(items.at(-1) as KeyValue).key}\u0000`;
+    for (const item of this.metadata.machine.items(REGISTRY_RANGE)) {
+      const worker = decodeWorker(item);
+      if (worker !== undefined) found.set(worker.record.id, worker);
     }
+    return found;
   }
 
   private apply(change: RegistryChange, lease: number): void {

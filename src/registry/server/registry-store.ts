@@ -17,7 +17,7 @@ import { RenewalBatcher } from './renewal-batcher.js';
 import { encodeWorker, type LeasedWorker, workerKeyOf } from './worker-codec.js';
 
 export interface RegistryStoreDependencies {
-  readonly metadata: Pick<MetadataStore, 'execute' | 'range' | 'watch' | 'machine' | 'group'>;
+  readonly metadata: Pick<MetadataStore, 'execute' | 'watch' | 'machine' | 'group'>;
   readonly clusterId: string;
   readonly clock: Clock;
   /** Checks whether a worker is still running when another one claims its id. */

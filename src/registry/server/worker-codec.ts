@@ -1,5 +1,5 @@
 import type { NodeId } from '../../base/index.js';
-import { type KeyRange, type KeyValue, prefixRange, RESERVED_PREFIX } from '../../metadata/index.js';
+import { type KeyRange, type KeyValue, prefixRange, RESERVED_PREFIX, readJson } from '../../metadata/index.js';
 import type { WorkerRecord } from '../worker-record.js';
 
 /**
@@ -38,12 +38,10 @@ export function encodeWorker(worker: Omit<WorkerRecord, 'revision'>): string {
 
 /** `undefined` for anything but a worker's record, and for a record that this version cannot read. */
 export function decodeWorker(item: KeyValue): LeasedWorker | undefined {
-  try {
-    const worker = JSON.parse(Buffer.from(item.value).toString()) as Omit<WorkerRecord, 'revision'>;
+  return readJson(item.value, (json: unknown) => {
+    const worker = json as Omit<WorkerRecord, 'revision'>;
     if (workerKeyOf(worker.id) !== item.key || !Array.isArray(worker.methods)) return undefined;
     const record = { ...worker, bulkPort: worker.bulkPort, revision: item.modRevision };
     return { record, lease: item.lease };
-  } catch {
-    return undefined;
-  }
+  });
 }

@@ -15,7 +15,7 @@ const ACCOUNTS: EtcdAccounts = { isEnabled: true, revision: 3, enabledAt: 3, use
 
 /** A director whose store has the signing key. */
 function director(clock: SimulatedClock, key = 'key') {
-  const machine = { revision: 10, range: () => ({ items: [{ value: Buffer.from(key) }] }) };
+  const machine = { revision: 10, get: () => ({ value: Buffer.from(key) }) };
   const state = { accounts: ACCOUNTS, machine };
   const host = { store: { machine }, clock, accounts: () => state.accounts } as unknown as EtcdHost;
   return { state, host, tokens: new Tokens(host) };

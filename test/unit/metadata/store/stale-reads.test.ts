@@ -1,16 +1,11 @@
 import { expect } from 'chai';
-import { prefixRange } from '../../../../src/metadata/index.js';
 import { MetadataCluster, type TestDirector } from '../../../support/metadata-cluster.js';
-
-const ALL = { type: 'range', range: prefixRange(''), limit: 0, revision: 0, keysOnly: true, countOnly: false } as const;
 
 /** Each returns whether it has seen the key. */
 const READS: Record<string, (director: TestDirector) => Promise<boolean>> = {
   "a user's read": async ({ metadata }) => (await metadata.get('key')) !== undefined,
   'a transaction that only reads': async ({ metadata }) =>
     (await metadata.txn({ if: [{ key: 'key', version: 1 }], do: [{ get: 'key' }] })).succeeded,
-  "the cluster's own read": async ({ store }) =>
-    (await store.range(ALL, { consistency: 'linearizable', timeoutMs: 10_000 })).items.length === 1,
 };
 
 describe('a new leader that has not applied an acknowledged write yet', () => {

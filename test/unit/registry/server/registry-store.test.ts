@@ -79,7 +79,6 @@ function interrupted(clock: SimulatedClock, { member }: Director, interrupt: () 
     metadata: {
       machine: metadata.machine,
       group: metadata.group,
-      range: (op, options) => metadata.range(op, options),
       watch: (options, wake) => metadata.watch(options, wake),
       execute: async (command, options) => {
         if (command.type === 'txn') await interrupt();

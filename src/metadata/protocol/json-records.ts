@@ -1,5 +1,5 @@
 /** Reads and writes the cluster's internal JSON records in the key-value store. */
-import type { PutOp } from '../metadata/index.js';
+import type { PutOp } from './command.js';
 
 export function jsonPut(key: string, content: unknown): PutOp {
   return { type: 'put', key, value: Buffer.from(JSON.stringify(content)), lease: 0, returnPrevious: false };
