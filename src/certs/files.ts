@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, linkSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { FlotillaError, isError } from '../base/index.js';
+import { FlotillaError, fieldOf } from '../base/index.js';
 import { isMissingFile, readTextSync, syncNameOfSync } from '../system/index.js';
 import { PEM_ADVICE } from './pem.js';
 
@@ -20,9 +20,10 @@ export function writeOnce(file: string, text: string, mode: number): boolean {
       linkSync(temporary, file);
       return true;
     } catch (error) {
-      if (errorCode(error) === 'EEXIST') return false;
+      const code = String(fieldOf(error, 'code'));
+      if (code === 'EEXIST') return false;
       // The file system has no hard links. Another process could create the file between this check and the rename.
-      if (!NO_HARD_LINKS.includes(errorCode(error) ?? '')) throw error;
+      if (!NO_HARD_LINKS.includes(code)) throw error;
       if (existsSync(file)) return false;
       renameSync(temporary, file);
       return true;
@@ -76,9 +77,8 @@ export function makeDirectory(dir: string): void {
 }
 
 function unusableError(file: string, verb: 'written' | 'created', error: unknown): FlotillaError {
-  return new FlotillaError('FILE_UNUSABLE', `${file} cannot be ${verb} (${errorCode(error) ?? String(error)})`, {
-    cause: error,
-  });
+  const why = String(fieldOf(error, 'code') ?? error);
+  return new FlotillaError('FILE_UNUSABLE', `${file} cannot be ${verb} (${why})`, { cause: error });
 }
 
 function writeViaTemporary<T>(file: string, text: string, mode: number, moveIntoPosition: (temporary: string) => T): T {
@@ -94,10 +94,6 @@ function writeViaTemporary<T>(file: string, text: string, mode: number, moveInto
     rmSync(temporary, { force: true });
     throw unusableError(file, 'written', error);
   }
-}
-
-function errorCode(error: unknown): string | undefined {
-  return isError(error) && 'code' in error && typeof error.code === 'string' ? error.code : undefined;
 }
 
 /** The errors that Linux, macOS and Windows return on a file system without hard links, such as exFAT. */

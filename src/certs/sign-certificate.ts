@@ -4,6 +4,7 @@
  */
 import type { Buffer } from 'node:buffer';
 import { createHash, createPublicKey, type KeyObject, randomBytes, webcrypto } from 'node:crypto';
+import type { X509CertificateCreateWithKeyParams } from '@peculiar/x509';
 import type { SubjectName } from './subject-names.js';
 
 export interface CertificateTemplate {
@@ -30,41 +31,20 @@ export interface Issuer {
 export async function signCertificate(template: CertificateTemplate, issuer: Issuer): Promise<string> {
   library ??= loadLibrary();
   const x509 = await library;
-  const certificate = await x509.X509CertificateGenerator.create({
-    serialNumber: randomSerial(),
+  return await sign(x509, template, issuer.key, {
     subject: [...(template.organizations ?? []).map((name) => ({ O: [name] })), { CN: [template.subject] }],
     issuer: [{ CN: [issuer.subject] }],
-    notBefore: wholeSeconds(template.notBeforeMs),
-    notAfter: wholeSeconds(template.notAfterMs),
     publicKey: new x509.PublicKey(spki(template.key)),
-    signingKey: await signingKey(issuer.key),
-    signingAlgorithm: { name: 'ECDSA', hash: 'SHA-256' },
     extensions: await extensions(x509, template, issuer),
   });
-  return `${certificate.toString('pem')}\n`;
 }
 
 /** Returns a copy of a certificate as PEM, with another validity period. Its subject, key and extensions stay the same. */
-export async function reissueCertificate(
-  der: Uint8Array,
-  validity: Pick<CertificateTemplate, 'notBeforeMs' | 'notAfterMs'>,
-  issuerKey: KeyObject,
-): Promise<string> {
+export async function reissueCertificate(der: Uint8Array, validity: Validity, issuerKey: KeyObject): Promise<string> {
   library ??= loadLibrary();
   const x509 = await library;
-  const original = new x509.X509Certificate(der);
-  const certificate = await x509.X509CertificateGenerator.create({
-    serialNumber: randomSerial(),
-    subject: original.subjectName,
-    issuer: original.issuerName,
-    notBefore: wholeSeconds(validity.notBeforeMs),
-    notAfter: wholeSeconds(validity.notAfterMs),
-    publicKey: original.publicKey,
-    signingKey: await signingKey(issuerKey),
-    signingAlgorithm: { name: 'ECDSA', hash: 'SHA-256' },
-    extensions: original.extensions,
-  });
-  return `${certificate.toString('pem')}\n`;
+  const { subjectName, issuerName, publicKey, extensions } = new x509.X509Certificate(der);
+  return await sign(x509, validity, issuerKey, { subject: subjectName, issuer: issuerName, publicKey, extensions });
 }
 
 /** Identifies a key when a chain is built: the SHA-1 of its public part (RFC 5280, section 4.2.1.2, method 1). */
@@ -74,6 +54,8 @@ export function keyIdentifier(key: KeyObject): Buffer {
 }
 
 type Library = typeof import('@peculiar/x509');
+type Validity = Pick<CertificateTemplate, 'notBeforeMs' | 'notAfterMs'>;
+type Content = Pick<X509CertificateCreateWithKeyParams, 'subject' | 'issuer' | 'publicKey' | 'extensions'>;
 
 let library: Promise<Library> | undefined;
 
@@ -113,20 +95,25 @@ async function extensions(x509: Library, template: CertificateTemplate, issuer: 
   ];
 }
 
-function signingKey(key: KeyObject): Promise<webcrypto.CryptoKey> {
-  const pkcs8 = key.export({ type: 'pkcs8', format: 'der' });
-  return webcrypto.subtle.importKey('pkcs8', pkcs8, { name: 'ECDSA', namedCurve: 'P-256' }, false, ['sign']);
+/** The library rounds the dates down to seconds, since certificates have no fractions. */
+async function sign(x509: Library, validity: Validity, issuerKey: KeyObject, content: Content): Promise<string> {
+  const pkcs8 = issuerKey.export({ type: 'pkcs8', format: 'der' });
+  const signingAlgorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
+  const certificate = await x509.X509CertificateGenerator.create({
+    ...content,
+    serialNumber: randomSerial(),
+    notBefore: new Date(validity.notBeforeMs),
+    notAfter: new Date(validity.notAfterMs),
+    signingKey: await webcrypto.subtle.importKey('pkcs8', pkcs8, signingAlgorithm, false, ['sign']),
+    signingAlgorithm,
+  });
+  return `${certificate.toString('pem')}\n`;
 }
 
 /** The SubjectPublicKeyInfo of a public key, or of the public part of a private key. */
 function spki(key: KeyObject): Buffer {
   const publicKey = key.type === 'public' ? key : createPublicKey(key);
   return publicKey.export({ type: 'spki', format: 'der' });
-}
-
-/** Rounds down to seconds, since certificates have no fractions (RFC 5280, section 4.1.2.5). */
-function wholeSeconds(dateMs: number): Date {
-  return new Date(Math.floor(dateMs / 1_000) * 1_000);
 }
 
 /** A random serial number in hexadecimal: positive and at most 20 octets long (RFC 5280, section 4.1.2.2). */

@@ -98,18 +98,7 @@ function addInit(certs: Command, finish: Finish): void {
 }
 
 async function init(flags: InitFlags): Promise<number> {
-  const { hosts, directors, workers, clients, days, renew, force } = flags;
-  const dir = flags.dir ?? flags.certs;
-  const files = await initCertificates({
-    dir,
-    directors,
-    workers,
-    clients,
-    days,
-    renew,
-    force,
-    ...(hosts === undefined ? {} : { hosts }),
-  });
+  const files = await initCertificates({ ...flags, dir: flags.dir ?? flags.certs });
   if (flags.json) printJson(files);
   else for (const file of files) print(formatInitializedFile(file));
   return EXIT_OK;
