@@ -1,5 +1,5 @@
 import { type Clock, LatencyHistogram, type LoopMeter, type Timer } from '../base/index.js';
-import { ClassLatency, INTERNAL_PREFIX, type MethodLatency, type RpcServer } from '../rpc/index.js';
+import { INTERNAL_PREFIX, type MethodLatency, type RpcServer } from '../rpc/index.js';
 import type { NodeEndpoint, TrafficClass } from '../transport/index.js';
 import type { NodeActivity, NodeHistory, NodePath } from './activity.js';
 
@@ -41,7 +41,9 @@ export class ActivityLog {
   });
   private readonly groups = new RecentLatencies<GroupWork>(({ group, work }) => `${group} ${work}`);
   private readonly startedWallMs: number;
+  /** The totals and the handler times at the last step. */
   private before: Totals | undefined;
+  private handlersBefore = new LatencyHistogram();
   private lastMs: number;
   private steps = 0;
   private timer: Timer | undefined;
@@ -83,32 +85,22 @@ export class ActivityLog {
     const { clock, loop, server, groups } = this.sources;
     const nowMs = clock.nowMs();
     const totals = this.totals();
-    const before = this.before ?? ZERO;
-    const latency = new ClassLatency();
-    latency.merge(totals.latency);
-    latency.subtract(before.latency);
-    const handlers = new LatencyHistogram();
-    handlers.merge(latency.data);
-    handlers.merge(latency.bulk);
-    const values: Record<HistoryColumn, number> = {
-      control: totals.control - before.control,
-      data: totals.data - before.data,
-      bulk: totals.bulk - before.bulk,
-      failed: totals.failed - before.failed,
-      p50Ms: handlers.percentile(50),
-      p99Ms: handlers.percentile(99),
-      load: Math.min(1, Math.max(0, totals.busyMs - before.busyMs) / Math.max(1, nowMs - this.lastMs)),
-      delayMs: loop?.delayMs(nowMs)?.maxMs ?? 0,
-      controlBytes: totals.controlBytes - before.controlBytes,
-      dataBytes: totals.dataBytes - before.dataBytes,
-      bulkBytes: totals.bulkBytes - before.bulkBytes,
+    const growth = (name: keyof Totals): number => Math.max(0, totals[name] - (this.before?.[name] ?? 0));
+    const { data, bulk } = server().handlerLatency;
+    const handlers = copyOf(data);
+    handlers.merge(bulk);
+    const recent = copyOf(handlers);
+    recent.subtract(this.handlersBefore);
+    const gauges = {
+      p50Ms: recent.percentile(50),
+      p99Ms: recent.percentile(99),
+      load: Math.min(1, growth('busyMs') / Math.max(1, nowMs - this.lastMs)),
+      delayMs: Math.max(0, loop?.delayMs(nowMs)?.maxMs ?? 0),
     };
-    for (const name of COLUMNS) {
-      const column = this.columns[name];
-      column.push(Math.max(0, values[name]));
-      if (column.length > STEPS_MAX) column.shift();
-    }
+    for (const name of COUNTERS) this.append(name, growth(name));
+    for (const name of GAUGES) this.append(name, gauges[name]);
     this.before = totals;
+    this.handlersBefore = handlers;
     this.lastMs = nowMs;
     this.steps += 1;
     if (this.steps % WINDOW_STEPS === 0) {
@@ -118,11 +110,15 @@ export class ActivityLog {
     this.wait();
   }
 
+  private append(name: HistoryColumn, value: number): void {
+    const column = this.columns[name];
+    column.push(value);
+    if (column.length > STEPS_MAX) column.shift();
+  }
+
   private totals(): Totals {
     const { server, busyMs } = this.sources;
-    const { counters, handlerLatency } = server();
-    const latency = new ClassLatency();
-    latency.merge(handlerLatency);
+    const { counters } = server();
     return {
       control: counters.controlCallsStarted,
       data: counters.dataCallsStarted,
@@ -132,7 +128,6 @@ export class ActivityLog {
       dataBytes: this.bytesOf('data'),
       bulkBytes: this.bytesOf('bulk'),
       busyMs: busyMs?.() ?? 0,
-      latency,
     };
   }
 
@@ -160,42 +155,12 @@ export class ActivityLog {
   }
 }
 
-interface Totals {
-  readonly control: number;
-  readonly data: number;
-  readonly bulk: number;
-  readonly failed: number;
-  readonly controlBytes: number;
-  readonly dataBytes: number;
-  readonly bulkBytes: number;
-  readonly busyMs: number;
-  readonly latency: ClassLatency;
-}
+type Totals = Readonly<Record<(typeof COUNTERS)[number] | 'busyMs', number>>;
 
-const ZERO: Totals = {
-  control: 0,
-  data: 0,
-  bulk: 0,
-  failed: 0,
-  controlBytes: 0,
-  dataBytes: 0,
-  bulkBytes: 0,
-  busyMs: 0,
-  latency: new ClassLatency(),
-};
-const COLUMNS = [
-  'control',
-  'data',
-  'bulk',
-  'failed',
-  'p50Ms',
-  'p99Ms',
-  'load',
-  'delayMs',
-  'controlBytes',
-  'dataBytes',
-  'bulkBytes',
-] as const;
+/** The columns that hold how much a total has grown in each step. */
+const COUNTERS = ['control', 'data', 'bulk', 'failed', 'controlBytes', 'dataBytes', 'bulkBytes'] as const;
+const GAUGES = ['p50Ms', 'p99Ms', 'load', 'delayMs'] as const;
+const COLUMNS = [...COUNTERS, ...GAUGES];
 const STEP_MS = 15_000;
 /** One hour. */
 const STEPS_MAX = 240;
