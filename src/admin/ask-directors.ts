@@ -1,6 +1,7 @@
 import { RpcError } from '../base/index.js';
 import type { ClusterStatus, GroupStatus } from './cluster-service.js';
 import type { DirectorAnswer, DirectorClient } from './director-client.js';
+import { groupBy } from './group-by.js';
 import { isSilence } from './reach.js';
 
 export interface AnsweringDirector {
@@ -88,15 +89,8 @@ export interface GroupReport<Answer> {
 export function reportsByGroup<Answer extends { readonly status: Pick<ClusterStatus, 'groups'> | undefined }>(
   answers: readonly Answer[],
 ): [GroupReport<Answer>, ...GroupReport<Answer>[]][] {
-  const byId = new Map<number, [GroupReport<Answer>, ...GroupReport<Answer>[]]>();
-  for (const answer of answers) {
-    for (const group of answer.status?.groups ?? []) {
-      const reports = byId.get(group.id);
-      if (reports === undefined) byId.set(group.id, [{ answer, group }]);
-      else reports.push({ answer, group });
-    }
-  }
-  return [...byId]
+  const all = answers.flatMap((answer) => (answer.status?.groups ?? []).map((group) => ({ answer, group })));
+  return [...groupBy(all, ({ group }) => group.id)]
     .sort(([a], [b]) => a - b)
     .map(([, reports]) => reports.sort((a, b) => rank(b.group) - rank(a.group)));
 }

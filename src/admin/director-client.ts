@@ -8,6 +8,7 @@ import {
   RpcError,
   type SocketAddress,
   type Timer,
+  validAddresses,
 } from '../base/index.js';
 import type { Metadata } from '../metadata/index.js';
 import { decodeNodeActivity, decodeNodeStats, type NodeActivity, NodeService, type NodeStats } from '../node/index.js';
@@ -258,14 +259,7 @@ function timeoutError(other: string): RpcError {
 /** The addresses of the other directors, except those that are malformed. */
 function addressesIn({ groups }: ClusterStatus): string[] {
   const members = groups.find(({ id }) => id === METADATA_GROUP)?.members ?? [];
-  return members.flatMap(({ address }) => {
-    if (address === undefined) return [];
-    try {
-      return [formatAddress(parseAddress(address))];
-    } catch {
-      return [];
-    }
-  });
+  return validAddresses(members.flatMap(({ address }) => address ?? [])).map(formatAddress);
 }
 
 function byAnswerAndName([a, first]: [string, DirectorAnswer], [b, second]: [string, DirectorAnswer]): number {

@@ -36,6 +36,7 @@ export {
   type MembershipReply,
   type MembershipRequest,
 } from './director-service.js';
+export { groupBy } from './group-by.js';
 export { sampleOfNodes } from './many-nodes.js';
 export { isSilence, type Reach, reachAll, reasonForSilence } from './reach.js';
 export { fallbacksOf, formatTransports, transportName } from './transports.js';
@@ -46,6 +47,7 @@ export {
   isStarved,
   type Problem,
   partitionedPairs,
+  plural,
   problemsOf,
   summarizeProblems,
   warningsOf,

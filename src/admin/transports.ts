@@ -1,5 +1,6 @@
 import type { NodeActivity } from '../node/index.js';
 import type { NodeReport } from './director-client.js';
+import { groupBy } from './group-by.js';
 
 /** A place where QUIC is unavailable. The cluster still works, so this is not a `Problem`. */
 export interface FallbackWarning {
@@ -45,12 +46,8 @@ export function fallbacksOf(reports: readonly NodeReport[]): FallbackWarning[] {
 }
 
 function idsBy(reports: readonly NodeReport[], keyOf: (transport: Transport) => string | undefined) {
-  const groups = new Map<string, string[]>();
-  for (const { member, activity } of reports) {
-    const key = activity.transport && keyOf(activity.transport);
-    if (key !== undefined) groups.set(key, [...(groups.get(key) ?? []), member.id]);
-  }
-  return groups;
+  const groups = groupBy(reports, ({ activity: { transport } }) => transport && keyOf(transport));
+  return new Map([...groups].map(([key, group]) => [key, group.map(({ member }) => member.id)]));
 }
 
 function list(names: readonly string[]): string {

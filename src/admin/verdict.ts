@@ -4,7 +4,6 @@ import {
   deniedIn,
   escapeText,
   formatDuration,
-  type IssuerExpiry,
   issuerAdvice,
   showsSlowPeer,
 } from '../base/index.js';
@@ -12,6 +11,7 @@ import type { NodeActivity } from '../node/index.js';
 import { type GroupView, groupViews, type Survey } from './ask-directors.js';
 import type { ClusterMember, ClusterStatus, GroupMember } from './cluster-service.js';
 import type { NodeReport } from './director-client.js';
+import { groupBy } from './group-by.js';
 import { jobProblems, jobWarnings } from './job-problems.js';
 
 /** Something that is wrong with a cluster, and what to do about it. */
@@ -66,7 +66,7 @@ export function formatVerdict(problems: readonly Problem[], survey: Survey): str
   const [first] = problems;
   if (first === undefined) {
     const { workers } = survey.answering[0]?.status ?? { workers: { active: 0 } };
-    return `WELL: ${count(survey.answering.length, 'director')} and ${count(workers.active, 'worker')}`;
+    return `WELL: ${plural(survey.answering.length, 'director')} and ${plural(workers.active, 'worker')}`;
   }
   return summarizeProblems(problems)
     .map(({ state, what, todo }) => escapeText(`${state.toUpperCase()}: ${what}: ${todo}`))
@@ -86,7 +86,7 @@ export function summarizeProblems(problems: readonly Problem[]): Problem[] {
     .map(({ problem, number }) => {
       const omitted = (totals.get(problem.todo) ?? 0) - SIMILAR_MAX;
       if (number > 1 || omitted <= 0) return problem;
-      return { ...problem, what: `${problem.what} (${count(omitted, 'similar problem')} not listed)` };
+      return { ...problem, what: `${problem.what} (${plural(omitted, 'similar problem')} not listed)` };
     });
 }
 
@@ -174,16 +174,14 @@ function expiringIssuers({ answering }: Survey, wallMs: number, reports: readonl
     ...answering.map(({ status }) => [`director ${status.id}`, status.issuerExpiry] as const),
     ...reports.map(({ member, activity }) => [`${member.role} ${member.id}`, activity.issuerExpiry] as const),
   ]);
-  const groups = new Map<string, { issuer: IssuerExpiry; node: string; others: number }>();
-  for (const [node, issuer] of issuerByNode) {
-    if (issuer === undefined || issuer.notAfterMs <= wallMs || issuer.notAfterMs - wallMs > CA_WARN_BEFORE_MS) continue;
-    const key = `${issuer.notAfterMs} ${issuer.subject}`;
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, { issuer, node, others: 0 });
-    else group.others += 1;
-  }
-  return [...groups.values()].map(({ issuer, node, others }) => {
-    const nodes = others === 0 ? node : `${node} and ${count(others, 'other node')}`;
+  const expiring = [...issuerByNode].flatMap(([node, issuer]) => {
+    if (issuer === undefined || issuer.notAfterMs <= wallMs || issuer.notAfterMs - wallMs > CA_WARN_BEFORE_MS)
+      return [];
+    return [{ node, issuer }];
+  });
+  const groups = groupBy(expiring, ({ issuer }) => `${issuer.notAfterMs} ${issuer.subject}`);
+  return [...groups.values()].map(([{ issuer, node }, ...others]) => {
+    const nodes = others.length === 0 ? node : `${node} and ${plural(others.length, 'other node')}`;
     const what = `${certificateName(issuer)} of ${nodes} expires in ${formatDuration(issuer.notAfterMs - wallMs)}`;
     return { what, todo: issuerAdvice(issuer) };
   });
@@ -213,7 +211,7 @@ function lostWorkers({ answering }: Survey): Problem[] {
   const [first, ...others] = lost.filter(({ rejection }) => rejection === undefined);
   if (first === undefined) return rejected;
   const { id, address, agoMs } = first;
-  const more = others.length === 0 ? '' : ` (and ${count(others.length, 'other worker')})`;
+  const more = others.length === 0 ? '' : ` (and ${plural(others.length, 'other worker')})`;
   const what = `worker ${id} at ${address} has exited or is unresponsive, and was removed ${formatDuration(agoMs)} ago${more}`;
   const todo =
     'check its process, its log and the load on its machine; then restart it, or, if it runs, check its path to the directors';
@@ -320,17 +318,10 @@ function workersIn({ answering }: Survey, members: readonly ClusterMember[]): Pr
 /** A shared dependency can make many workers unready, so those with the same reason share one line. */
 function unreadyWorkers(members: readonly ClusterMember[]): Problem[] {
   const active = members.filter(({ role, state }) => role === 'worker' && state === 'active');
-  const idsByReason = new Map<string, string[]>();
-  for (const { id, unready } of active) {
-    if (unready === undefined) continue;
-    const ids = idsByReason.get(unready) ?? [];
-    ids.push(id);
-    idsByReason.set(unready, ids);
-  }
   const isDown = active.every(({ unready }) => unready !== undefined);
-  return [...idsByReason].map(([reason, [first, ...others]]) => {
+  return [...groupBy(active, ({ unready }) => unready)].map(([reason, [{ id }, ...others]]) => {
     const who =
-      others.length === 0 ? `worker ${first} is` : `worker ${first} and ${count(others.length, 'other worker')} are`;
+      others.length === 0 ? `worker ${id} is` : `worker ${id} and ${plural(others.length, 'other worker')} are`;
     return {
       state: isDown ? 'down' : 'degraded',
       what: `${who} not ready (${reason})`,
@@ -349,7 +340,8 @@ function missingMethods({ answering }: Survey): Problem[] {
   }));
 }
 
-function count(number: number, what: string): string {
+/** `1 worker`, `2 workers`. */
+export function plural(number: number, what: string): string {
   return `${number} ${what}${number === 1 ? '' : 's'}`;
 }
 

@@ -9,6 +9,7 @@ import {
   type DirectorClient,
   fallbacksOf,
   formatTransports,
+  groupBy,
   isSilence,
   type NodeReport,
   type Problem,
@@ -27,7 +28,7 @@ import {
   RpcError,
   showsSlowPeer,
 } from '../../base/index.js';
-import { syncFileData } from '../../system/index.js';
+import { openFilesMax, syncFileData } from '../../system/index.js';
 import { surveyCluster, withDirectors } from '../connect-client.js';
 import { engineInUse } from '../engine/engine-in-use.js';
 import { EXIT_FAILED, EXIT_OK, type Finish } from '../failure.js';
@@ -52,7 +53,7 @@ export function addDoctor(program: Command, finish: Finish): void {
 async function runDoctor(flags: DoctorFlags): Promise<number> {
   const findings = [
     ...(await socketBuffers()),
-    ...(await fileLimit()),
+    ...fileLimit(),
     await localEngine(flags),
     ...(flags.data === undefined ? [] : await diskSpeed(flags.data)),
     ...(await clusterFindings(flags)),
@@ -137,15 +138,12 @@ async function socketBuffers(): Promise<Finding[]> {
 }
 
 /** Checks the limit on open file descriptors. */
-async function fileLimit(): Promise<Finding[]> {
-  const text = await readFile('/proc/self/limits', 'utf8').catch(() => '');
-  const limit = /^Max open files\s+(\d+|unlimited)/m.exec(text)?.[1];
+function fileLimit(): Finding[] {
+  const limit = openFilesMax();
   if (limit === undefined) return [];
-  const isEnough = limit === 'unlimited' || Number(limit) >= FILES;
+  if (limit >= FILES) return [ok('open files', String(limit))];
   return [
-    isEnough
-      ? ok('open files', limit)
-      : warning('open files', limit, `raise it to ${FILES}: \`ulimit -n\`, or LimitNOFILE in the systemd unit`),
+    warning('open files', String(limit), `raise it to ${FILES}: \`ulimit -n\`, or LimitNOFILE in the systemd unit`),
   ];
 }
 
@@ -273,14 +271,16 @@ async function checkAccess(client: DirectorClient, [director]: readonly Answerin
   try {
     return checkRules(await client.admin(director.address).accessRules({ timeoutMs: REACH_MS }));
   } catch (error) {
-    return [unknown('access rules', error, 'use an operator certificate (--as)')];
+    return [unknown('access rules', error)];
   }
 }
 
-/** A check whose request has failed. `todo` applies if the director has rejected it. */
-function unknown(check: string, error: unknown, todo: string): Finding {
+/** A check whose request has failed. */
+function unknown(check: string, error: unknown): Finding {
   const isLate = error instanceof RpcError && isSilence(error);
-  const advice = isLate ? 'the director did not answer in time; check the load on its machine' : todo;
+  const advice = isLate
+    ? 'the director did not answer in time; check the load on its machine'
+    : 'use an operator certificate (--as)';
   return warning(check, `unknown: ${messageOf(error)}`, advice);
 }
 
@@ -317,7 +317,7 @@ async function checkLinks(
       const admin = client.admin(address);
       return linksFrom(id, await (isSample ? admin.reachSample(options) : admin.reach(options)));
     } catch (error) {
-      return [unknown(`links from ${id}`, error, 'use an operator certificate (--as)')];
+      return [unknown(`links from ${id}`, error)];
     }
   });
   return (await Promise.all([here, ...there])).flat();
@@ -349,14 +349,14 @@ function linkAdvice(from: string, to: string, { trafficClass, address, why }: Re
 
 /** One finding per datagram size, listing the nodes whose paths use it. */
 function datagramSizes(from: string, reaches: readonly Reach[]): Finding[] {
-  const nodesBySize = new Map<string, string[]>();
-  for (const { to, datagrams } of reaches) {
-    if (datagrams === undefined) continue;
+  const bySize = groupBy(reaches, ({ datagrams }) => {
+    if (datagrams === undefined) return undefined;
     const { bytes, bytesMax } = datagrams;
-    const size = `${bytes} bytes (${bytes < bytesMax ? `the path drops datagrams of ${bytesMax}` : 'full size'})`;
-    nodesBySize.set(size, [...(nodesBySize.get(size) ?? []), to]);
-  }
-  return [...nodesBySize].map(([size, nodes]) => ok(`datagrams from ${from}`, `${size} to ${nodes.join(', ')}`));
+    return `${bytes} bytes (${bytes < bytesMax ? `the path drops datagrams of ${bytesMax}` : 'full size'})`;
+  });
+  return [...bySize].map(([size, group]) =>
+    ok(`datagrams from ${from}`, `${size} to ${group.map(({ to }) => to).join(', ')}`),
+  );
 }
 
 /** Only workers need to write these keys. */

@@ -10,6 +10,7 @@ import {
   type GroupMember,
   type GroupStatus,
   type GroupView,
+  groupBy,
   groupViews,
   type MetadataStatus,
   type NodeReport,
@@ -225,14 +226,12 @@ export function formatWaitingGroups({ answering }: Survey): string[] {
   const seen = answering.flatMap(({ status }) =>
     (status.waitingGroups ?? []).map((group) => ({ director: status.id, group })),
   );
-  const ids = [...new Set(seen.map(({ group }) => group.id))].sort((a, b) => a - b);
-  return ids.flatMap((id) => {
-    const reports = seen.filter(({ group }) => group.id === id);
+  const byId = [...groupBy(seen, ({ group }) => group.id)].sort(([a], [b]) => a - b);
+  return byId.map(([id, reports]) => {
     // A director whose options do not name the group calls it `group-ID`.
     const named = reports.find(({ group }) => group.name !== `group-${id}`) ?? reports[0];
-    if (named === undefined) return [];
     const lines = reports.flatMap(({ director, group }) => stateAt(director, group));
-    return [[`group ${id} (${named.group.name})`, ...new Set(lines)].map(escapeText).join('\n')];
+    return [`group ${id} (${named.group.name})`, ...new Set(lines)].map(escapeText).join('\n');
   });
 }
 
