@@ -12,7 +12,7 @@ import {
   summarizeProblems,
 } from '../admin/index.js';
 import { LatencyHistogram } from '../base/index.js';
-import type { NodeActivity } from '../node/index.js';
+import { type NodeActivity, userCalls } from '../node/index.js';
 import type { NodeAnswer } from './node-answers.js';
 import type {
   ClusterSnapshot,
@@ -115,19 +115,14 @@ function nodeView(answer: NodeAnswer, leader: string | undefined, nowMs: number)
   const state = stateOf(answer, silent);
   if (activity === undefined || silent) return { ...common, state };
   const { stats, history, certificateNotAfterMs } = activity;
-  const { recentHandlerMs } =
-    stats.calls.bulk.recentHandlerMs.count > stats.calls.data.recentHandlerMs.count
-      ? stats.calls.bulk
-      : stats.calls.data;
-  const hasCalls = recentHandlerMs.count > 0;
+  const { inFlight, latency } = userCalls(stats);
   return {
     ...common,
     state,
     uptimeMs: stats.uptimeMs,
     ...ratesOf(activity, previous),
-    inFlight: stats.calls.data.inFlight + stats.calls.bulk.inFlight,
-    p50Ms: hasCalls ? recentHandlerMs.p50Ms : undefined,
-    p99Ms: hasCalls ? recentHandlerMs.p99Ms : undefined,
+    inFlight,
+    ...latency,
     load: history.load.at(-1),
     delayMs: stats.loopDelayMs?.maxMs,
     certificateNotAfterMs,
@@ -145,11 +140,9 @@ function stateOf({ member, activity }: NodeAnswer, silent: boolean): NodeView['s
 function ratesOf({ stats }: NodeActivity, previous: NodeActivity | undefined) {
   const seconds = (stats.uptimeMs - (previous?.stats.uptimeMs ?? stats.uptimeMs)) / 1_000;
   if (previous === undefined || seconds <= 0) return {};
-  const grown = (part: 'started' | 'failed'): number => {
-    const { data, bulk } = stats.calls;
-    return (data[part] + bulk[part] - previous.stats.calls.data[part] - previous.stats.calls.bulk[part]) / seconds;
-  };
-  return { callsPerS: Math.max(0, grown('started')), failuresPerS: Math.max(0, grown('failed')) };
+  const rate = (count: 'started' | 'failed'): number =>
+    Math.max(0, userCalls(stats)[count] - userCalls(previous.stats)[count]) / seconds;
+  return { callsPerS: rate('started'), failuresPerS: rate('failed') };
 }
 
 /**

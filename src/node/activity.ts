@@ -1,9 +1,8 @@
 import * as v from 'valibot';
 import { ISSUER_SUBJECT_CHARS_MAX } from '../base/index.js';
 import { checkReply } from '../rpc/index.js';
-import { statsSchema } from './stats.js';
+import { latencySchema, numberSchema as number, statsSchema } from './stats.js';
 
-const number = v.pipe(v.number(), v.finite(), v.minValue(0));
 const id = v.pipe(v.string(), v.maxLength(64));
 const column = v.pipe(v.array(number), v.maxLength(240), v.readonly());
 
@@ -40,8 +39,6 @@ const methodSchema = v.object({
   buckets: bucketsSchema,
 });
 
-const durationsSchema = v.object({ count: number, p50Ms: number, p99Ms: number });
-
 const explanation = v.pipe(v.string(), v.maxLength(4_096));
 
 const transportSchema = v.object({
@@ -72,7 +69,7 @@ const activitySchema = v.object({
   methods: v.pipe(v.array(methodSchema), v.maxLength(2_048), v.readonly()),
   /** Latencies of a director's Raft groups in the last few minutes, by group and kind of work. */
   groups: v.pipe(
-    v.array(v.object({ group: v.pipe(v.string(), v.maxLength(255)), work: id, durations: durationsSchema })),
+    v.array(v.object({ group: v.pipe(v.string(), v.maxLength(255)), work: id, durations: latencySchema })),
     v.maxLength(1_024),
     v.readonly(),
   ),

@@ -35,7 +35,7 @@ export {
   type ServerOptions,
   type TransportOptions,
 } from './standalone.js';
-export { decodeNodeStats, type NodeStats } from './stats.js';
+export { decodeNodeStats, type NodeStats, userCalls } from './stats.js';
 export { TicketRenewal } from './ticket-renewal.js';
 export { unclosedClients } from './unclosed-clients.js';
 export { VERSION } from './version.js';

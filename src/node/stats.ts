@@ -1,8 +1,8 @@
 import * as v from 'valibot';
 import { checkReply } from '../rpc/index.js';
 
-const numberSchema = v.pipe(v.number(), v.finite(), v.minValue(0));
-const latencySchema = v.object({ count: numberSchema, p50Ms: numberSchema, p99Ms: numberSchema });
+export const numberSchema = v.pipe(v.number(), v.finite(), v.minValue(0));
+export const latencySchema = v.object({ count: numberSchema, p50Ms: numberSchema, p99Ms: numberSchema });
 
 const classSchema = v.object({
   /** Number of calls whose handler has not finished. */
@@ -33,6 +33,21 @@ export const statsSchema = v.object({
 /** Statistics about the calls that a node serves. `flotilla top` shows them. */
 export type NodeStats = v.InferOutput<typeof statsSchema>;
 export type ClassStats = NodeStats['calls']['data'];
+
+/**
+ * A node's data and bulk calls together. Control calls, such as those that fetch these statistics, are excluded. `latency`
+ * is that of the class with more recent calls, and is missing if there are none.
+ */
+export function userCalls({ calls: { data, bulk } }: NodeStats) {
+  const { count, p50Ms, p99Ms } = (bulk.recentHandlerMs.count > data.recentHandlerMs.count ? bulk : data)
+    .recentHandlerMs;
+  return {
+    inFlight: data.inFlight + bulk.inFlight,
+    started: data.started + bulk.started,
+    failed: data.failed + bulk.failed,
+    latency: count === 0 ? undefined : { p50Ms, p99Ms },
+  };
+}
 
 /** Validates the statistics that a node sent. @throws RpcError `PEER_VIOLATION` */
 export function decodeNodeStats(reply: unknown): NodeStats {

@@ -5,11 +5,12 @@ import {
   type DirectorClient,
   type NodeAnswer,
   noDirectorAnswered,
+  plural,
   type QueueStatus,
   sampleOfNodes,
 } from '../../admin/index.js';
 import { formatDuration } from '../../base/index.js';
-import type { NodeStats } from '../../node/index.js';
+import { type NodeStats, userCalls } from '../../node/index.js';
 import { withDirectors } from '../connect-client.js';
 import { EXIT_OK, errorLine, type Finish } from '../failure.js';
 import { duration } from '../input/flags.js';
@@ -198,16 +199,15 @@ export class NodeRows {
 
 function rowOf(answer: Extract<NodeAnswer, { readonly ok: true }>, before: NodeStats | undefined): NodeRow {
   const { member, stats } = answer;
-  const { calls, loopDelayMs } = stats;
+  const { loopDelayMs } = stats;
+  const { inFlight, latency } = userCalls(stats);
   const state = member.state === 'active' && member.unready !== undefined ? 'unready' : member.state;
-  const { recentHandlerMs } =
-    calls.bulk.recentHandlerMs.count > calls.data.recentHandlerMs.count ? calls.bulk : calls.data;
   return {
     ...commonOf(answer),
     state: stats.isDraining ? 'draining' : state,
-    inFlight: calls.data.inFlight + calls.bulk.inFlight,
+    inFlight,
     ...ratesOf(stats, before),
-    ...(recentHandlerMs.count === 0 ? {} : { p50Ms: recentHandlerMs.p50Ms, p99Ms: recentHandlerMs.p99Ms }),
+    ...latency,
     ...(loopDelayMs === undefined ? {} : { loopP99Ms: loopDelayMs.p99Ms }),
     uptimeMs: stats.uptimeMs,
   };
@@ -227,12 +227,9 @@ function ratesOf(stats: NodeStats, before: NodeStats | undefined) {
   // A restart resets the counters.
   const hasRestarted = stats.uptimeMs <= before.uptimeMs;
   const seconds = (stats.uptimeMs - (hasRestarted ? 0 : before.uptimeMs)) / 1_000;
-  const rate = (count: (stats: NodeStats) => number): number =>
-    (count(stats) - (hasRestarted ? 0 : count(before))) / seconds;
-  return {
-    callsPerS: rate(({ calls }) => calls.data.started + calls.bulk.started),
-    failuresPerS: rate(({ calls }) => calls.data.failed + calls.bulk.failed),
-  };
+  const rate = (count: 'started' | 'failed'): number =>
+    (userCalls(stats)[count] - (hasRestarted ? 0 : userCalls(before)[count])) / seconds;
+  return { callsPerS: rate('started'), failuresPerS: rate('failed') };
 }
 
 /** The rows as text: a summary of the cluster, its queues, and a table with a line for each node. */
@@ -282,10 +279,6 @@ function rateText(perSecond: number): string {
 
 function msText(ms: number): string {
   return ms >= 100 ? formatCount(Math.round(ms)) : ms.toFixed(ms >= 1 ? 1 : 3);
-}
-
-function plural(count: number, word: string): string {
-  return `${count} ${word}${count === 1 ? '' : 's'}`;
 }
 
 function sum(values: readonly number[]): number {
