@@ -15,7 +15,7 @@ export interface ClusterSnapshot {
   /** Which nodes use which QUIC engine, in one line. */
   readonly transports?: string | undefined;
   /** Where TLS over TCP replaces QUIC. */
-  readonly fallbacks?: readonly { readonly what: string; readonly todo: string }[] | undefined;
+  readonly fallbacks: readonly { readonly what: string; readonly todo: string }[];
   /** Directors first, then workers, each by id. At most 200; `nodesLeftOut` counts the others. */
   readonly nodes: readonly NodeView[];
   readonly nodesLeftOut: number;

@@ -2,6 +2,7 @@ import { useEffect, useState } from 'preact/hooks';
 import type { KeyView, MetadataAccess } from '../snapshot.js';
 import { bytes } from './format.js';
 import { ask, problemOf } from './live.js';
+import { requestJson } from './use-answer.js';
 
 /** The value of one key, which can be changed if the director allows it. */
 export function KeyValue(props: {
@@ -24,11 +25,10 @@ export function KeyValue(props: {
     load().catch(() => setTrouble('the director does not answer'));
   }, [path]);
   const change = async (init: RequestInit): Promise<void> => {
-    const response = await ask(path, init).catch(() => undefined);
-    if (response?.ok === true) {
-      onChange();
-      onDone();
-    } else setTrouble(response === undefined ? 'the director does not answer' : await problemOf(response));
+    const { trouble: error } = await requestJson(path, init);
+    if (error !== undefined) return setTrouble(error);
+    onChange();
+    onDone();
   };
   const isWhole = item === undefined || (item.encoding === 'text' && item.sizeBytes <= SHOWN_BYTES);
   const canChange = access === 'write' && isWhole;

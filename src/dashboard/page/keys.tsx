@@ -2,8 +2,8 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import type { KeysPage, KeyView, MetadataAccess } from '../snapshot.js';
 import { bytes, count } from './format.js';
 import { KeyValue } from './key-value.js';
-import { ask, problemOf } from './live.js';
 import { Panel } from './panel.js';
+import { requestJson } from './use-answer.js';
 
 /** Lists metadata keys by prefix, and shows the value of the selected one. */
 export function Keys({ access }: { readonly access: MetadataAccess }) {
@@ -16,12 +16,10 @@ export function Keys({ access }: { readonly access: MetadataAccess }) {
     latest.current += 1;
     const own = latest.current;
     const query = new URLSearchParams({ prefix, ...(after === undefined ? {} : { after }) });
-    const response = await ask(`/dashboard/keys?${query}`).catch(() => undefined);
-    const error = response === undefined ? 'the director does not answer' : await errorOf(response);
+    const { body: next, trouble: error } = await requestJson<KeysPage>(`/dashboard/keys?${query}`);
     if (own !== latest.current) return;
     setTrouble(error);
-    if (response === undefined || error !== undefined) return;
-    const next = (await response.json()) as KeysPage;
+    if (next === undefined) return;
     setPage((before) => (after === undefined ? next : { ...next, keys: [...(before?.keys ?? []), ...next.keys] }));
   };
   useEffect(() => {
@@ -93,8 +91,4 @@ function KeyRow(props: { readonly item: KeyView; readonly isOpen: boolean; reado
       </span>
     </button>
   );
-}
-
-async function errorOf(response: Response): Promise<string | undefined> {
-  return response.ok ? undefined : await problemOf(response);
 }

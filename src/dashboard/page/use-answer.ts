@@ -13,7 +13,7 @@ export function useAnswer<Body>(path: string, revision: number): Answer<Body> & 
   const [round, setRound] = useState(0);
   useEffect(() => {
     const outdated = new AbortController();
-    void load<Body>(path, outdated.signal).then((answer) => {
+    void requestJson<Body>(path, { signal: outdated.signal }).then((answer) => {
       if (!outdated.signal.aborted) setLatest({ path, answer });
     });
     return () => outdated.abort();
@@ -22,9 +22,10 @@ export function useAnswer<Body>(path: string, revision: number): Answer<Body> & 
   return { ...answer, refresh: () => setRound(round + 1) };
 }
 
-async function load<Body>(path: string, signal: AbortSignal): Promise<Answer<Body>> {
+/** Never rejects: the answer has either a body or the trouble. */
+export async function requestJson<Body>(path: string, init?: RequestInit): Promise<Answer<Body>> {
   try {
-    const response = await ask(path, { signal });
+    const response = await ask(path, init);
     return response.ok ? { body: (await response.json()) as Body } : { trouble: await problemOf(response) };
   } catch {
     return { trouble: 'the director does not answer' };

@@ -43,7 +43,7 @@ export function VerdictLine({ state: { snapshot, connection, trouble } }: { read
             ))
         )}
         {problems.length > SHOWN_MAX && <p class="note">and {problems.length - SHOWN_MAX} more problems</p>}
-        {snapshot.fallbacks?.slice(0, SHOWN_MAX).map(({ what, todo }) => (
+        {snapshot.fallbacks.slice(0, SHOWN_MAX).map(({ what, todo }) => (
           <StatusLine key={what} level="degraded" word="Fallback" text={what} todo={todo} />
         ))}
       </div>
