@@ -114,11 +114,16 @@ function answer(options: AnswerContext, request: IncomingMessage, response: Serv
 }
 
 async function route(options: AnswerContext, request: IncomingMessage, response: ServerResponse): Promise<void> {
-  const { pages } = options;
   const [path = ''] = request.url?.split('?', 1) ?? [];
-  if (pages?.has(path) === true && httpRejection(options, request, path, pages.isPublic(path)) === undefined) {
-    await pages.answer(request, response, path);
-  } else send(response, await answerTo(options, request));
+  const pages = options.pages?.has(path) === true ? options.pages : undefined;
+  // Pages accept other methods too.
+  if (pages === undefined && request.method !== 'GET' && request.method !== 'HEAD') {
+    return send(response, { status: 405, type: TEXT, body: 'only GET and HEAD are allowed\n' });
+  }
+  const rejection = httpRejection(options, request, path, pages?.isPublic(path));
+  if (rejection !== undefined) send(response, { status: rejection.status, type: TEXT, body: `${rejection.why}\n` });
+  else if (pages !== undefined) await pages.answer(request, response, path);
+  else send(response, await answerTo(options, path));
 }
 
 function send(response: ServerResponse, { status, type, body }: Answer): void {
@@ -138,15 +143,7 @@ interface Answer {
   readonly body: string;
 }
 
-async function answerTo(options: AnswerContext, request: IncomingMessage): Promise<Answer> {
-  const { node, expensive, pages } = options;
-  const { method, url } = request;
-  const [path = ''] = url?.split('?', 1) ?? [];
-  // Pages accept other methods too. A request for one arrives here only if it is rejected.
-  if (method !== 'GET' && method !== 'HEAD' && pages?.has(path) !== true)
-    return { status: 405, type: TEXT, body: 'only GET and HEAD are allowed\n' };
-  const rejection = httpRejection(options, request, path);
-  if (rejection !== undefined) return { status: rejection.status, type: TEXT, body: `${rejection.why}\n` };
+async function answerTo({ node, expensive }: AnswerContext, path: string): Promise<Answer> {
   switch (path) {
     case '/livez':
       return health(node.notLive?.());
