@@ -4,8 +4,8 @@ import { readTextSync } from '../system/index.js';
 import { camelCase, snakeCase } from './camel-case.js';
 import { findProblems } from './check-options.js';
 import { withoutCompatibility } from './compatibility.js';
-import { isPreset } from './merge-options.js';
-import { PRESET_NAMES, type PresetName } from './presets.js';
+import { presetName } from './merge-options.js';
+import type { PresetName } from './presets.js';
 import type { Options } from './schema/options.js';
 
 export interface ConfigFile {
@@ -28,11 +28,8 @@ export function loadConfigFile(path: string): ConfigFile {
 /** Reads options from the text of a TOML file. `path` is the file name for error messages. */
 export function parseConfig(text: string, path: string): ConfigFile {
   const table = camelKeys(parseToml(text, path), [], path);
-  const { preset, ...options } = withoutCompatibility(table, `${path}: option compatibility`);
-  if (preset !== undefined && (typeof preset !== 'string' || !isPreset(preset))) {
-    const problem = `option preset is ${JSON.stringify(preset)}; allowed: ${PRESET_NAMES.join(', ')}`;
-    throw new FlotillaError('OPTION_INVALID', `${path}: ${problem}`);
-  }
+  const { preset: named, ...options } = withoutCompatibility(table, `${path}: option compatibility`);
+  const preset = named === undefined ? undefined : presetName(named, `${path}: option preset`);
   const problems = findProblems(options, snakeCase);
   if (problems.length > 0) throw new FlotillaError('OPTION_INVALID', `${path}: ${problems.join('; ')}`);
   return { preset, options };

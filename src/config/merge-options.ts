@@ -12,7 +12,7 @@ import type { Options } from './schema/options.js';
  */
 export function mergeOptions(preset: string | undefined, file: Options | undefined, flags?: Options): Options {
   const given = merge<Options>(file ?? {}, flags ?? {});
-  return merge(withoutOverridden(presetOptions(preset), given), given);
+  return merge(preset === undefined ? {} : withoutOverridden(PRESETS[presetName(preset)], given), given);
 }
 
 /** Returns a preset without the per-class options that would shadow a general option set by the user. */
@@ -30,19 +30,14 @@ function withoutOverridden(preset: Options, given: Options): Options {
   return { ...preset, network: Object.fromEntries(network) };
 }
 
-function presetOptions(preset: string | undefined): Options {
-  if (preset === undefined) return {};
-  if (!isPreset(preset)) {
-    throw new FlotillaError(
-      'OPTION_INVALID',
-      `option preset is ${JSON.stringify(preset)}; allowed: ${PRESET_NAMES.join(', ')}`,
-    );
-  }
-  return PRESETS[preset];
-}
-
-export function isPreset(name: string): name is PresetName {
-  return PRESET_NAMES.some((known) => known === name);
+/** @throws FlotillaError `OPTION_INVALID`, which names `option`, when there is no such preset */
+export function presetName(value: unknown, option = 'option preset'): PresetName {
+  const name = PRESET_NAMES.find((known) => known === value);
+  if (name !== undefined) return name;
+  throw new FlotillaError(
+    'OPTION_INVALID',
+    `${option} is ${JSON.stringify(value)}; allowed: ${PRESET_NAMES.join(', ')}`,
+  );
 }
 
 function merge<T extends object>(base: T, overrides: T): T {
