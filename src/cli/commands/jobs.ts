@@ -218,7 +218,7 @@ async function show(method: JobMethod, id: string): Promise<Answer> {
   ];
 }
 
-/** The status is still shown if this client may not read another part of the job, or a director is too old to send it. */
+/** The status is still shown if this client may not read another part of the job. */
 async function orWarn<Part>(reading: Promise<Part>, warning: string): Promise<Part | undefined> {
   try {
     return await reading;

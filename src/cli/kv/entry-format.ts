@@ -1,11 +1,12 @@
+import { isUtf8 } from 'node:buffer';
 import { escapeText } from '../../base/index.js';
 import type { MetadataEntry, MetadataEvent } from '../../metadata/index.js';
 import { UsageError } from '../failure.js';
 
 /** A value for `--json`: text when it is valid UTF-8, otherwise base64. */
 export function valueJson(value: Uint8Array): { readonly value: string } | { readonly base64: string } {
-  const text = utf8Of(value);
-  return text === undefined ? { base64: Buffer.from(value).toString('base64') } : { value: text };
+  const bytes = Buffer.from(value);
+  return isUtf8(bytes) ? { value: bytes.toString() } : { base64: bytes.toString('base64') };
 }
 
 /**
@@ -60,16 +61,6 @@ export function oneLine(text: string): string {
 }
 
 function valueText(value: Uint8Array): string {
-  const text = utf8Of(value);
-  return text === undefined ? `base64:${Buffer.from(value).toString('base64')}` : oneLine(text);
+  const json = valueJson(value);
+  return 'value' in json ? oneLine(json.value) : `base64:${json.base64}`;
 }
-
-function utf8Of(value: Uint8Array): string | undefined {
-  try {
-    return STRICT.decode(value);
-  } catch {
-    return undefined;
-  }
-}
-
-const STRICT = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });

@@ -201,11 +201,7 @@ export interface LoadClock {
 
 export const systemLoadClock: LoadClock = {
   nowMs: () => performance.now(),
-  sleep: (durationMs, signal) =>
-    delay(durationMs, undefined, signal === undefined ? {} : { signal }).then(
-      () => undefined,
-      () => undefined,
-    ),
+  sleep: (durationMs, signal) => delay(durationMs, undefined, { signal }).catch(() => undefined),
 };
 
 /** How late a timer of an idle process can be. */
