@@ -78,7 +78,7 @@ export function canReach(bound: string, ip: string): boolean {
 
 /** Whether a host is this machine: 127.0.0.0/8, ::1 or `localhost`. */
 export function isLoopback(host: string): boolean {
-  return host === '::1' || host === 'localhost' || /^(?:::ffff:)?127\./.test(host);
+  return host === '::1' || host === 'localhost' || /^(?:::ffff:)?127\.[\d.]+$/.test(host);
 }
 
 /**

@@ -1,5 +1,5 @@
 import { createServer, type Server, type Socket } from 'node:net';
-import { FairTable, formatAddress, parseAddress, type SocketAddress } from '../base/index.js';
+import { FairTable, formatAddress, isLoopback, parseAddress, type SocketAddress } from '../base/index.js';
 import { listenOn, loadWithRealTimers } from '../system/index.js';
 import { type RejectionLog, remoteOf } from './rejections.js';
 
@@ -75,7 +75,7 @@ export interface EtcdAddress extends SocketAddress {
 export function parseEtcdAddress(text: string): EtcdAddress {
   const [, scheme, address = ''] = /^(?:(https?):\/\/)?(.*)$/s.exec(text) ?? [];
   const { host, port } = parseAddress(address);
-  return { host, port, allowsPlaintext: scheme === 'http' || (scheme === undefined && LOOPBACK.test(host)) };
+  return { host, port, allowsPlaintext: scheme === 'http' || (scheme === undefined && isLoopback(host)) };
 }
 
 /** The first byte of a TLS record with a handshake message. */
@@ -85,4 +85,3 @@ const WORD_BYTES = 16;
 const FIRST_BYTES_MS = 10_000;
 /** Connections that have not shown their protocol yet. Anyone can open them, and each takes a file descriptor. */
 const UNKNOWN_MAX = 1_000;
-const LOOPBACK = /^(?:localhost$|127\.|::1$)/;

@@ -80,7 +80,7 @@ describe('base: addresses', () => {
     for (const host of ['127.0.0.1', '127.8.9.10', '::1', '::ffff:127.0.0.1', 'localhost']) {
       expect(isLoopback(host), host).to.equal(true);
     }
-    for (const host of ['10.0.0.1', '1.127.0.0', '::2', 'fe80::1', 'example'])
+    for (const host of ['127.example.com', '10.0.0.1', '1.127.0.0', '::2', 'fe80::1', 'example'])
       expect(isLoopback(host), host).to.equal(false);
   });
 });
