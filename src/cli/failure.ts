@@ -84,6 +84,7 @@ function hintFor({ reason, message, failureId, failedNode }: RpcError): string {
   if (failedNode !== undefined) return `; search the log of ${failedNode} for ${failureId}`;
   if (reason === 'UNAUTHENTICATED' && deniedIn(message) !== undefined) return DENIED_HINT;
   if (reason === 'UNAUTHENTICATED' && message.includes('expired')) return '; see `flotilla certs show`';
+  if (reason === 'UNAUTHENTICATED' && message.includes('upgrade')) return '';
   // A handler propagated the error of its own call, so a different caller certificate would not help.
   if (reason === 'FORBIDDEN' && message.startsWith('worker ')) return '';
   return HINTS[reason] ?? '';

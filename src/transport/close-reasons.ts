@@ -56,5 +56,6 @@ export const APPLICATION_REASONS: Partial<Record<number, Reason>> = {
   [CLOSE_CODES.UNAUTHENTICATED]: 'UNAUTHENTICATED',
   [CLOSE_CODES.EXCESSIVE_LOAD]: 'OVERLOADED',
   [CLOSE_CODES.PROTOCOL_VIOLATION]: 'PEER_VIOLATION',
-  [CLOSE_CODES.VERSION_UNSUPPORTED]: 'PEER_VIOLATION',
+  // Like a rejected certificate, it happens before any call is read, and waiting does not help.
+  [CLOSE_CODES.VERSION_UNSUPPORTED]: 'UNAUTHENTICATED',
 };

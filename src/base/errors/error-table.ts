@@ -227,8 +227,9 @@ export const RPC_REASONS = {
     arrived: 'no',
     againstPeer: true,
     passing: 'no',
-    meaning: 'the peer’s certificate is missing, expired, denied or does not match its claimed identity',
-    remedy: 'renew the certificate or remove it from the deny list',
+    meaning:
+      'the peer’s certificate is missing, expired, denied or does not match its claimed identity, or its release is too old',
+    remedy: 'renew the certificate, remove it from the deny list, or upgrade the peer',
   },
   QUEUE_FULL: {
     code: 'RESOURCE_EXHAUSTED',

@@ -1,13 +1,5 @@
 /** The errors of calls whose connection has ended, or could not be made. */
-import {
-  CLOSE_CODES,
-  deniedIn,
-  RPC_REASONS,
-  RpcError,
-  type RpcReason,
-  setOrigin,
-  showsConnectionLimit,
-} from '../../base/index.js';
+import { deniedIn, RPC_REASONS, RpcError, type RpcReason, setOrigin, showsConnectionLimit } from '../../base/index.js';
 import type { CloseReason } from '../../transport/index.js';
 
 /**
@@ -38,9 +30,10 @@ function errorOf(reason: CloseReason, target: string, maybeExecuted: boolean, ha
   const isAtLimit = reason.reason === 'OVERLOADED' && showsConnectionLimit(reason.message);
   // This node may learn that the peer is denied after it has sent calls.
   const isRevoked = maybeExecuted && reason.by === 'local' && deniedIn(reason.message) !== undefined;
-  const isVersionRefused = reason.by === 'peer' && isVersionMismatch(reason);
-  const isRejected =
-    (reason.reason === 'UNAUTHENTICATED' || isAtLimit || isVersionRefused) && !hasHelloAck && !isRevoked;
+  const isRejected = (reason.reason === 'UNAUTHENTICATED' || isAtLimit) && !hasHelloAck && !isRevoked;
+  // If this node rejects the peer's hello, the peer may already have read the calls that were sent ahead of it.
+  if (isRejected && reason.by === 'local' && reason.wasOpen && maybeExecuted)
+    return connectError(reason, target).asMaybeExecuted();
   if (isRejected || (!reason.wasOpen && !maybeExecuted)) return connectError(reason, target);
   const how = CLOSE_DESCRIPTIONS[reason.by];
   return RpcError.of(
@@ -51,11 +44,6 @@ function errorOf(reason: CloseReason, target: string, maybeExecuted: boolean, ha
       details: { by: reason.by, closeCode: reason.code },
     },
   );
-}
-
-/** Whether one side has closed the connection because the two run releases that cannot work together. */
-export function isVersionMismatch({ by, code }: CloseReason): boolean {
-  return by !== 'transport' && code === CLOSE_CODES.VERSION_UNSUPPORTED;
 }
 
 /** The error of a call for which no connection could be made. */

@@ -11,7 +11,6 @@ import { backoffMs } from '../retry.js';
 import type { HelloAck } from '../wire/hello.js';
 import { connectToHost } from './address-race.js';
 import { ClientConnection, type ConnectionOwner } from './connection.js';
-import { isVersionMismatch } from './connection-errors.js';
 import { Dialer } from './dialer.js';
 import type { ChannelOptions } from './options.js';
 import { SuspectConnection } from './suspect-connection.js';
@@ -102,8 +101,8 @@ export class ConnectionManager implements ConnectionOwner {
   private readonly bulkCallsLeft = new Map<string, number>();
   /** The number of consecutive failed attempts. */
   private attempt = 0;
-  /** Whether a connection limit or an unsupported version has been logged since the peer last accepted a hello. */
-  private hasWarned = false;
+  /** Whether a connection limit has been logged since the peer last accepted a hello. */
+  private hasWarnedOfLimit = false;
   private timer: Timer | undefined;
   /** The connection that was `current` until the peer fell silent. */
   private suspect: SuspectConnection | undefined;
@@ -291,7 +290,7 @@ export class ConnectionManager implements ConnectionOwner {
     if (connection !== this.current) return;
     // Resetting this at the handshake would remove the backoff for a peer that rejects the hello.
     this.attempt = 0;
-    this.hasWarned = false;
+    this.hasWarnedOfLimit = false;
     this.onPeerIdentified(unmapIpv4((connection.remote ?? this.options.target.address).host), ack);
     this.setDraining(ack.draining);
     this.listener.onBulkSettled();
@@ -545,11 +544,10 @@ export class ConnectionManager implements ConnectionOwner {
   }
 
   private unavailable(reason: CloseReason): void {
-    const needsOperator = showsConnectionLimit(reason.message) || isVersionMismatch(reason);
-    const shouldWarn = needsOperator && !this.hasWarned;
-    this.hasWarned ||= shouldWarn;
+    const isNewLimit = showsConnectionLimit(reason.message) && !this.hasWarnedOfLimit;
+    this.hasWarnedOfLimit ||= isNewLimit;
     this.lastFailure = reason;
-    this.options.logger[shouldWarn ? 'warn' : 'debug']({ reason: reason.message }, 'not connected');
+    this.options.logger[isNewLimit ? 'warn' : 'debug']({ reason: reason.message }, 'not connected');
     this.setState('unavailable');
     this.listener.onUnavailable(reason);
     this.schedule(() => this.dial());

@@ -336,7 +336,10 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     this.owner.onWornOut(this);
   }
 
-  onClosed(_connection: Connection | undefined, reason: CloseReason): void {
+  onClosed(_connection: Connection | undefined, closed: CloseReason): void {
+    // Callers must not wait for a node that is too old, whichever side has noticed it.
+    const hasRefused = closed.by === 'local' && closed.code === CLOSE_CODES.VERSION_UNSUPPORTED;
+    const reason: CloseReason = hasRefused ? { ...closed, reason: 'UNAUTHENTICATED' } : closed;
     this.state = 'closed';
     if (this.dial !== undefined) this.owner.dialer.onClosed(this.dial, reason);
     this.ageTimer?.cancel();

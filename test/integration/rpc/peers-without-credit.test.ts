@@ -3,10 +3,9 @@ import { CLOSE_CODES, silentLogger } from '../../../src/base/index.js';
 import { clientStream, defineService, implement, serverStream, serviceClient, unary } from '../../../src/rpc/index.js';
 import { FRAME, STREAM_KIND } from '../../../src/rpc/wire/frame.js';
 import { testIdentity } from '../../../src/testing/index.js';
-import { rejects } from '../../support/rejects.js';
 import { LateServer } from './late-server.js';
 import { frame, framesOf, hello, message, open, preamble, RawClient, request } from './raw-peer.js';
-import { MemoryWorld } from './world.js';
+import { failureOf, MemoryWorld } from './world.js';
 
 const Media = defineService('media', {
   ask: unary<null, number>(),
@@ -88,7 +87,7 @@ describe('a peer whose hello has no windowBytes', () => {
       const greeting = hello({ role, id: 'n1' });
       node.send(node.control, preamble(STREAM_KIND.CONTROL_LANE, 0), greeting, request('media.ask', 1, null));
       await world.until('the close', () => node.closed !== undefined);
-      const advice = `the ${role} n1 runs a Flotilla before 0.7.0: upgrade the cluster to 0.7.0 first, or stop`;
+      const advice = `the ${role} n1 runs a Flotilla before 0.7.0: upgrade it;`;
       expect(node.closed?.code).to.equal(CLOSE_CODES.VERSION_UNSUPPORTED);
       expect(node.closed?.message).to.include(advice);
       expect(warnings.join()).to.include(advice);
@@ -96,13 +95,14 @@ describe('a peer whose hello has no windowBytes', () => {
     });
   }
 
-  it('fails calls with the upgrade path, and is logged, if it is a server', async () => {
+  it('fails calls with the upgrade path if it is a server', async () => {
     const server = new LateServer(world);
-    const call = serviceClient(Media, world.channel({ logger })).ask(null);
+    const call = serviceClient(Media, world.channel()).ask(null);
     call.catch(() => undefined);
     await world.until('the request', () => server.messages().length > 0);
     server.greet([], { windowBytes: undefined });
-    await rejects(world.run(call), /the worker w1 runs a Flotilla before 0.7.0: upgrade/);
-    expect(warnings.join()).to.include('before 0.7.0');
+    const error = await world.run(failureOf(call));
+    expect(error).to.include({ reason: 'UNAUTHENTICATED', maybeExecuted: true });
+    expect(error.message).to.include('the worker w1 runs a Flotilla before 0.7.0: upgrade');
   });
 });

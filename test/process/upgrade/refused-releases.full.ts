@@ -47,15 +47,15 @@ describe(`nodes of ${REFUSED}`, function () {
     await site.start(DIRECTORS, REFUSED);
     await site.output(REFUSED, 'kv', 'put', 'before', 'first');
 
-    await site.stop('d3');
-    const upgraded = site.launch('d3', THIS_VERSION);
-    for (const id of ['d1', 'd2']) await upgraded.sees(refusal(`director ${id}`), 'stderr');
+    await site.stop('d1');
+    const upgraded = site.launch('d1', THIS_VERSION);
+    for (const id of ['d2', 'd3']) await upgraded.sees(refusal(`director ${id}`), 'stderr');
     await site.output(REFUSED, 'kv', 'put', 'during', 'second');
     expect(upgraded.stdout).to.not.include('ready');
 
-    await site.stop('d3');
-    await site.start(['d3'], REFUSED);
-    await site.output(REFUSED, 'member', 'transfer', 'd3');
+    await site.stop('d1');
+    await site.start(['d1'], REFUSED);
+    await site.output(REFUSED, 'member', 'transfer', 'd1');
     expect(await site.output(REFUSED, 'kv', 'get', 'before')).to.equal('first\n');
     expect(await site.output(REFUSED, 'kv', 'get', 'during')).to.equal('second\n');
   });
