@@ -10,11 +10,20 @@ import {
   type Timer,
 } from '../../base/index.js';
 import type { TrafficClass } from '../../transport/index.js';
-import type { CallOptions } from '../caller.js';
+import type { CallOptions, MethodRef } from '../caller.js';
 import { readPayload } from '../messages/payload.js';
 import type { Headers } from '../service.js';
 import { FLAG, readHeaders } from '../wire/frame.js';
 import type { ClientLane } from './lane.js';
+
+/** A unary call that has not been sent yet. */
+export interface UnaryRequest {
+  readonly method: MethodRef;
+  readonly input: unknown;
+  readonly options: CallOptions | undefined;
+  readonly deadlineMs: number;
+  readonly settle: Settle;
+}
 
 /** A call in the call table of a connection. */
 export interface InFlightCall extends HasDeadline {

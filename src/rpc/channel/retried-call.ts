@@ -1,9 +1,9 @@
 import { Attempts, type Clock, type Random, type RpcError, type Settle, type Wait } from '../../base/index.js';
-import { type CallOptions, isIdempotent, type MethodRef } from '../caller.js';
+import { isIdempotent } from '../caller.js';
 import { releaseCapture } from '../messages/encoding.js';
 import { isQueueTimeout } from '../overload/errors.js';
 import { QueueBudget } from '../queue-budget.js';
-import { watchSignals } from './call.js';
+import { type UnaryRequest, watchSignals } from './call.js';
 import type { RetryOptions } from './options.js';
 
 /** What a {@link RetriedCall} needs from its channel. */
@@ -14,25 +14,10 @@ export interface RetryHost {
   /** The calls that are backing off between attempts. */
   readonly backingOff: Map<RetriedCall, Wait>;
   /** Makes one attempt. It fails immediately if the call is aborted or timed out, or if the channel is closed. */
-  attempt(
-    method: MethodRef,
-    input: unknown,
-    options: CallOptions | undefined,
-    deadlineMs: number,
-    settle: Settle,
-  ): void;
+  attempt(request: UnaryRequest): void;
   onRetry(): void;
   /** The call has failed and is not retried. */
   onEnd(): void;
-}
-
-export interface RetriedCallRequest {
-  readonly method: MethodRef;
-  /** A result of `beginCapture`, which the call releases. */
-  readonly input: unknown;
-  readonly options: CallOptions | undefined;
-  readonly deadlineMs: number;
-  readonly settle: Settle;
 }
 
 /**
@@ -42,18 +27,20 @@ export interface RetriedCallRequest {
  */
 export class RetriedCall implements Settle {
   private readonly host: RetryHost;
-  private request: RetriedCallRequest;
+  private request: UnaryRequest;
   /** Created at the first failure. */
   private attempts: Attempts | undefined;
 
-  constructor(host: RetryHost, request: RetriedCallRequest) {
+  /** @param request its input is a result of `beginCapture`, which the call releases */
+  constructor(host: RetryHost, request: UnaryRequest) {
     this.host = host;
     this.request = request;
   }
 
   start(): void {
     const { method, input, options, deadlineMs } = this.request;
-    this.host.attempt(method, input, this.attempts?.optionsFor(options) ?? options, deadlineMs, this);
+    const attemptOptions = this.attempts?.optionsFor(options) ?? options;
+    this.host.attempt({ method, input, options: attemptOptions, deadlineMs, settle: this });
   }
 
   resolve(value: unknown): void {

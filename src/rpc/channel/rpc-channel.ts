@@ -7,6 +7,7 @@ import { ClassLatency } from '../latency.js';
 import { beginCapture, captureMessage, endCapture } from '../messages/encoding.js';
 import type { Messages } from '../stream-input.js';
 import type { HelloAck } from '../wire/hello.js';
+import type { UnaryRequest } from './call.js';
 import { CallAdmission, canCarry } from './call-admission.js';
 import { CALL_OPTIONS, withQueueBudget } from './call-options.js';
 import { capturingChain } from './capture.js';
@@ -234,7 +235,7 @@ export class CompleteRpcChannel implements Caller {
       return;
     }
     checked = withQueueBudget(method, checked, this.options.clock);
-    this.attempt(method, input, checked, this.admission.deadlineOf(checked), settle);
+    this.attempt({ method, input, options: checked, deadlineMs: this.admission.deadlineOf(checked), settle });
   }
 
   /**
@@ -323,7 +324,7 @@ export class CompleteRpcChannel implements Caller {
       random,
       retry,
       backingOff: new Map(),
-      attempt: (method, input, options, deadlineMs, settle) => this.attempt(method, input, options, deadlineMs, settle),
+      attempt: (request) => this.attempt(request),
       onRetry: () => {
         this.connections.counters.retries++;
       },
@@ -365,25 +366,15 @@ export class CompleteRpcChannel implements Caller {
     return result;
   }
 
-  private attempt(
-    method: MethodRef,
-    input: unknown,
-    options: CallOptions | undefined,
-    deadlineMs: number,
-    settle: Settle,
-  ): void {
+  private attempt(request: UnaryRequest): void {
+    const { options, deadlineMs, settle } = request;
     const rejection = options === undefined ? undefined : this.admission.rejection(options, deadlineMs);
     if (rejection !== undefined) settle.reject(rejection);
-    else this.startUnary(method, input, options, deadlineMs, settle);
+    else this.startUnary(request);
   }
 
-  private startUnary(
-    method: MethodRef,
-    given: unknown,
-    options: CallOptions | undefined,
-    deadlineMs: number,
-    settle: Settle,
-  ): void {
+  private startUnary(request: UnaryRequest): void {
+    const { method, input: given, options, deadlineMs, settle } = request;
     const current = this.connections.forNewCall();
     const isUsable = current !== undefined && canCarry(current, method, options);
     let obstacle: ReturnType<ClientConnection['start']>;
@@ -401,7 +392,8 @@ export class CompleteRpcChannel implements Caller {
       settle.reject(operationErrorFrom(error));
       return;
     }
-    const proceed = () => this.startUnary(method, input, options, deadlineMs, settle);
+    const captured = { method, input, options, deadlineMs, settle };
+    const proceed = () => this.startUnary(captured);
     if (!isUsable || obstacle === 'needsHello') {
       this.admission.waitOrFail(method, options, deadlineMs, proceed, (error) => settle.reject(error), settle);
     } else if (obstacle === 'needsStream') {
@@ -410,8 +402,8 @@ export class CompleteRpcChannel implements Caller {
       const ownMs = usesDefaults
         ? this.admission.deadlineWithin(options, this.options.classTimeoutsMs.bulk)
         : deadlineMs;
-      this.streams.unary(current, method, input, options, ownMs, settle);
-    } else if (!this.streams.tryOnBulkConnection(current, method, input, options, deadlineMs, settle)) proceed();
+      this.streams.unary(current, { method, input, options, deadlineMs: ownMs, settle });
+    } else if (!this.streams.tryOnBulkConnection(current, captured)) proceed();
   }
 }
 

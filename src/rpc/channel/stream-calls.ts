@@ -8,7 +8,7 @@ import { ResendableSource } from '../messages/resendable-source.js';
 import { isExemptFromShedding } from '../overload/load-shedder.js';
 import { INTERNAL_PREFIX } from '../service.js';
 import { hasRequest, type Messages } from '../stream-input.js';
-import { watchSignals } from './call.js';
+import { type UnaryRequest, watchSignals } from './call.js';
 import { type CallAdmission, canCarry } from './call-admission.js';
 import { withQueueBudget } from './call-options.js';
 import type { ClientConnection } from './connection.js';
@@ -41,14 +41,7 @@ export class StreamCalls {
   }
 
   /** Starts a unary call. `main` is the connection for calls on lanes. */
-  unary(
-    main: ClientConnection,
-    method: MethodRef,
-    input: unknown,
-    options: CallOptions | undefined,
-    deadlineMs: number,
-    settle: Settle,
-  ): void {
+  unary(main: ClientConnection, { method, input, options, deadlineMs, settle }: UnaryRequest): void {
     const upload = this.uploadOf(method, options, deadlineMs, capturedBytes(input));
     const fail = (error: unknown): void => {
       this.uploads.onEnd(upload, 'failed');
@@ -125,14 +118,7 @@ export class StreamCalls {
    * class data, with that class's deadline, slots and metrics. Returns false if it has not started; it belongs on a
    * lane then.
    */
-  tryOnBulkConnection(
-    main: ClientConnection,
-    method: MethodRef,
-    input: unknown,
-    options: CallOptions | undefined,
-    deadlineMs: number,
-    settle: Settle,
-  ): boolean {
+  tryOnBulkConnection(main: ClientConnection, { method, input, options, deadlineMs, settle }: UnaryRequest): boolean {
     const { connections } = this;
     try {
       const call = new ClientStreamCall(connections.bulkConnection(main) ?? main, method, options, deadlineMs, 'data');
