@@ -1,6 +1,6 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { FairTable, FlotillaError, formatAddress, type Logger, parseAddress } from '../base/index.js';
+import { FairTable, FlotillaError, formatAddress, isLoopback, type Logger, parseAddress } from '../base/index.js';
 import { listenOn, loadWithRealTimers, nextIteration, paceServer, sleep } from '../system/index.js';
 import type { TlsOptions } from '../transport/index.js';
 import { formatMetrics, formatProcessMetrics, type MeasuredNode } from './format-metrics.js';
@@ -80,7 +80,7 @@ async function serverFor(
   host: string,
   onRequest: (request: IncomingMessage, response: ServerResponse) => void,
 ): Promise<Server> {
-  if (token !== undefined || LOOPBACK.test(host)) return http.createServer(TIMEOUTS, onRequest);
+  if (token !== undefined || isLoopback(host)) return http.createServer(TIMEOUTS, onRequest);
   if (tls === undefined) {
     const message = `--http ${text} is open to other machines, so it needs a token or certificates`;
     throw new FlotillaError('OPTION_INVALID', message);
@@ -181,7 +181,6 @@ const PATHS = '/livez, /readyz, /metrics and /status';
 const TEXT = 'text/plain; charset=utf-8';
 const JSON_TYPE = 'application/json';
 const METRICS = 'text/plain; version=0.0.4; charset=utf-8';
-const LOOPBACK = /^(?:localhost$|127\.|::1$)/;
 const CONNECTIONS_MAX = 64;
 const TIMEOUTS = { requestTimeout: 10_000, headersTimeout: 5_000, connectionsCheckingInterval: 1_000 };
 

@@ -1,5 +1,5 @@
 import { basename } from 'node:path';
-import { escapeText, formatAddress, parseAddress, type SocketAddress } from '../../base/index.js';
+import { escapeText, formatAddress, isLoopback, parseAddress, type SocketAddress } from '../../base/index.js';
 import { parseInspectorLine } from '../../worker/index.js';
 import { CommandFailure, systemCode } from '../failure.js';
 import { printError } from '../output/print.js';
@@ -28,7 +28,7 @@ export class DebugPorts {
         throw new CommandFailure(`--inspect: ${problem}; choose another port with --inspect PORT`);
       }
     }
-    if (!LOOPBACK.test(ports.first.host)) {
+    if (!isLoopback(ports.first.host)) {
       printError(`flotilla: warning: anyone who can reach --inspect ${first} can run code on this machine`);
     }
     return ports;
@@ -78,5 +78,3 @@ export class DebugPorts {
     return { relay, address };
   }
 }
-
-const LOOPBACK = /^(?:127\.[\d.]+|::1|localhost)$/;
