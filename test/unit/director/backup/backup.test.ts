@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import { expect } from 'chai';
-import { type FlotillaError, RpcError } from '../../../../src/base/index.js';
+import { type Clock, type FlotillaError, RpcError } from '../../../../src/base/index.js';
 import { Backup, bufferSource, openBackup, tryBackup } from '../../../../src/director/backup/backup.js';
 import { encodeRequest, type KvCommand, KvMachine, type MetadataStore } from '../../../../src/metadata/index.js';
 import { ALL_KEYS } from '../../../../src/metadata/protocol/key-value.js';
@@ -25,9 +25,9 @@ function storeOf(machine: KvMachine, isReachable = true): MetadataStore {
   return { machine, group: { readBarrier } } as unknown as MetadataStore;
 }
 
-async function backupOf(machine: KvMachine, isReachable = true): Promise<Buffer> {
+async function backupOf(machine: KvMachine, isReachable = true, clock: Clock = systemClock): Promise<Buffer> {
   const parts: Uint8Array[] = [];
-  for await (const chunk of new Backup(storeOf(machine, isReachable), CLUSTER, systemClock).chunks()) parts.push(chunk);
+  for await (const chunk of new Backup(storeOf(machine, isReachable), CLUSTER, clock).chunks()) parts.push(chunk);
   return Buffer.concat(parts);
 }
 
@@ -96,7 +96,9 @@ describe('director: backup', () => {
       next = setImmediate(iteration);
     };
     let next = setImmediate(iteration);
-    await backupOf(machine);
+    // Each part takes a millisecond on this clock, however fast the machine is.
+    let nowMs = 0;
+    await backupOf(machine, true, Object.assign(Object.create(systemClock), { nowMs: () => ++nowMs }));
     clearImmediate(next);
     expect(iterations).to.be.at.least(10);
   });
