@@ -6,22 +6,25 @@ import { decodeSegmentHeader, type HeaderFault, type SegmentHeader } from './seg
 import { type SegmentScan, scanSegment } from './segment-scan.js';
 
 /** Summary of the records in one segment. */
-export interface SegmentReport {
-  readonly header: SegmentHeader | HeaderFault;
-  readonly scan: SegmentScan | undefined;
+export interface SegmentContents {
   readonly records: number;
   readonly entries: number;
-  /** Lowest and highest index and term of the entries, or 0 when there are none. */
+  /** Lowest and highest index and term of its entries, with those that were removed later. 0 when there are none. */
   readonly firstIndex: number;
   readonly lastIndex: number;
   readonly firstTerm: number;
   readonly lastTerm: number;
-  /** The last hard state in the segment. */
-  readonly hardState: HardState | undefined;
   /** Indices of the snapshots that replaced the log in this segment. */
   readonly snapshots: readonly number[];
-  /** For each truncation, the index of the first entry that it removed. */
+  /** For each truncation by a new leader, the index of the first entry that it removed. */
   readonly truncations: readonly number[];
+}
+
+export interface SegmentReport extends SegmentContents {
+  readonly header: SegmentHeader | HeaderFault;
+  readonly scan: SegmentScan | undefined;
+  /** The last hard state in the segment. */
+  readonly hardState: HardState | undefined;
   /** Number of records with a correct checksum whose content cannot be decoded. */
   readonly unreadable: number;
 }

@@ -1,6 +1,6 @@
 import { type Crc32, FlotillaError } from '../../../base/index.js';
 import type { HardState } from '../../../raft/index.js';
-import { inspectSegment, type SegmentReport } from '../../wal/inspect-segment.js';
+import { inspectSegment, type SegmentContents, type SegmentReport } from '../../wal/inspect-segment.js';
 import { LogDamage } from '../../wal/log-damage.js';
 import { LogRecovery, otherVersion } from '../../wal/recovery.js';
 import { decodeSegmentHeader } from '../../wal/segment-header.js';
@@ -11,23 +11,12 @@ import { SnapshotFileReader } from '../snapshots/file.js';
 import { parseSnapshotName } from '../snapshots/format.js';
 
 /** One segment file of a log. */
-export interface SegmentInspection {
+export interface SegmentInspection extends SegmentContents {
   readonly file: string;
   readonly sequence: number;
   readonly sizeBytes: number;
   /** Size of the valid part, from the beginning to the end of the last valid record. */
   readonly usedBytes: number;
-  readonly records: number;
-  readonly entries: number;
-  /** Lowest and highest index and term of its entries, with those that were removed later. 0 when there are none. */
-  readonly firstIndex: number;
-  readonly lastIndex: number;
-  readonly firstTerm: number;
-  readonly lastTerm: number;
-  /** Indices of the snapshots that replaced the log in this segment. */
-  readonly snapshots: readonly number[];
-  /** For each truncation by a new leader, the index of the first entry that it removed. */
-  readonly truncations: readonly number[];
   /** `torn`: an unfinished write follows the records. `damaged`: bytes that had been durable are no longer valid. */
   readonly state: 'clean' | 'torn' | 'damaged';
 }
