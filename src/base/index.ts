@@ -131,7 +131,6 @@ export {
   retryTransient,
   type Wait,
   type WaitLimit,
-  type WaitOptions,
 } from './retry-policy.js';
 export { Rotation } from './rotation.js';
 export { DENSE_SLOTS_MAX, isSparse, makeSparse, objectOf, shallowCopy } from './sparse-objects.js';

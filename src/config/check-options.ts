@@ -1,32 +1,26 @@
 import * as v from 'valibot';
 import { FlotillaError, isDate, nearest } from '../base/index.js';
+import { snakeCase } from './camel-case.js';
 import { type GroupSchema, isGroup, optionsSchema, type ParsedOptions } from './schema/options.js';
 
 /** Spells a key the way the user writes it: `idleTimeoutMs` in code, `idle_timeout_ms` in a file. */
-export type Spelling = (key: string) => string;
+type Spelling = (key: string) => string;
 
 /**
  * Checks `input` against the schema and fills in the defaults.
  *
+ * @param file the configuration file that has the options, whose name and spelling the error then uses
  * @throws FlotillaError `OPTION_INVALID` that names every wrong option with its value and the allowed ones
  */
-export function checkOptions(input: unknown): ParsedOptions {
-  const result = inspect(input, (key) => key);
-  if ('options' in result) return result.options;
-  throw new FlotillaError('OPTION_INVALID', result.problems.join('; '));
-}
-
-/** Checks options that will be merged with others later. Returns a message for each invalid or unknown one. */
-export function findProblems(input: unknown, spell: Spelling): string[] {
-  const result = inspect(input, spell);
-  return 'options' in result ? [] : result.problems;
-}
-
-function inspect(input: unknown, spell: Spelling): { options: ParsedOptions } | { problems: string[] } {
+export function checkOptions(input: unknown, file?: string): ParsedOptions {
+  const spell: Spelling = file === undefined ? (key) => key : snakeCase;
+  const invalid = (problems: readonly string[]): FlotillaError =>
+    new FlotillaError('OPTION_INVALID', `${file === undefined ? '' : `${file}: `}${problems.join('; ')}`);
   const lists = findListsAsGroups(input, optionsSchema, []);
-  if (lists.length > 0) return { problems: lists.map(({ path, value }) => notAGroup(path, value, spell)) };
+  if (lists.length > 0) throw invalid(lists.map(({ path, value }) => notAGroup(path, value, spell)));
   const result = v.safeParse(optionsSchema, input);
-  return result.success ? { options: result.output } : { problems: problemsOf(result.issues, spell) };
+  if (!result.success) throw invalid(result.issues.map((issue) => describe(issue, spell)));
+  return result.output;
 }
 
 /**
@@ -46,14 +40,8 @@ function findListsAsGroups(
   });
 }
 
-function problemsOf(issues: readonly v.BaseIssue<unknown>[], spell: Spelling): string[] {
-  return issues.map((issue) => {
-    const path = (issue.path ?? []).map((item) => String(item.key));
-    return describe(issue, path, spell);
-  });
-}
-
-function describe(issue: v.BaseIssue<unknown>, path: readonly string[], spell: Spelling): string {
+function describe(issue: v.BaseIssue<unknown>, spell: Spelling): string {
+  const path = (issue.path ?? []).map((item) => String(item.key));
   const name = nameOf(path, spell);
   if (issue.type !== 'strict_object') return `option ${name} is ${show(issue.input)}; allowed: ${issue.message}`;
   if (issue.expected === 'never') return `unknown option ${name}${advice(path, spell)}`;

@@ -2,7 +2,7 @@ import { parse, TomlError } from 'smol-toml';
 import { FlotillaError, isDate, isRecord } from '../base/index.js';
 import { readTextSync } from '../system/index.js';
 import { camelCase, snakeCase } from './camel-case.js';
-import { findProblems } from './check-options.js';
+import { checkOptions } from './check-options.js';
 import { withoutCompatibility } from './compatibility.js';
 import { presetName } from './merge-options.js';
 import type { PresetName } from './presets.js';
@@ -30,8 +30,7 @@ export function parseConfig(text: string, path: string): ConfigFile {
   const table = camelKeys(parseToml(text, path), [], path);
   const { preset: named, ...options } = withoutCompatibility(table, `${path}: option compatibility`);
   const preset = named === undefined ? undefined : presetName(named, `${path}: option preset`);
-  const problems = findProblems(options, snakeCase);
-  if (problems.length > 0) throw new FlotillaError('OPTION_INVALID', `${path}: ${problems.join('; ')}`);
+  checkOptions(options, path);
   return { preset, options };
 }
 

@@ -13,9 +13,7 @@ export { OPTION_DOCS, type OptionDoc, type OptionRole } from './option-docs.js';
 export { checkOptionTypes, checkServices, requireFactory } from './option-types.js';
 export {
   type ClientSettings,
-  type DirectorSettings,
   parseClientOptions,
-  parseDirectorOptions,
   parseOptions,
   parseTransportOptions,
   parseWorkerOptions,

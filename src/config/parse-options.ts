@@ -13,7 +13,6 @@ export type ClientSettings = Pick<
 >;
 /** Workers and directors also take the client options, for `context.client`. */
 export type WorkerSettings = ClientSettings & Pick<Settings, 'lease' | 'gossip'>;
-export type DirectorSettings = Settings;
 
 /**
  * Checks options and fills in the defaults. It accepts the groups of all roles, so that one configuration file can
@@ -68,9 +67,4 @@ export function parseWorkerOptions(input?: unknown, memoryBytes?: number): Worke
   // All subscribers of a gateway share one connection, and must leave streams for its large calls.
   const streamsMax = settings.transport.streamsMax + Math.floor((serverStreamsMaxOf(settings) ?? 0) / 2);
   return { ...settings, transport: { ...settings.transport, streamsMax } };
-}
-
-/** Checks all options and returns all groups, since a director uses them all. Throws as {@link parseOptions}. */
-export function parseDirectorOptions(input?: unknown, memoryBytes?: number): DirectorSettings {
-  return parseOptions(input, memoryBytes);
 }

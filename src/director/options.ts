@@ -2,13 +2,13 @@ import { FlotillaError, type Logger, OPTION, OptionReader, parseAddress, type So
 import {
   checkOptionTypes,
   checkServices,
-  type DirectorSettings,
   numberOption,
   type Options,
   type OwnOptions,
   optionGroups,
-  parseDirectorOptions,
   parseDirectors,
+  parseOptions,
+  type Settings,
 } from '../config/index.js';
 import type { EtcdTlsOptions } from '../etcd/index.js';
 import type { AuditEntry, NodeOptions } from '../node/index.js';
@@ -103,7 +103,7 @@ export interface DirectorOptions extends Options {
 /** The validated options of a director, with defaults applied. */
 export interface CheckedDirectorOptions {
   readonly given: DirectorOptions;
-  readonly settings: DirectorSettings;
+  readonly settings: Settings;
   readonly heartbeatMs: number;
   readonly ticketRotationMs: number;
   readonly join: readonly SocketAddress[];
@@ -117,7 +117,7 @@ export interface CheckedDirectorOptions {
 export function checkOptions(given: DirectorOptions): CheckedDirectorOptions {
   checkOptionTypes(given, ['listen', 'tls']);
   checkServices(given.services ?? []);
-  const settings = parseDirectorOptions(optionGroups(given, OWN), systemMemoryBytes());
+  const settings = parseOptions(optionGroups(given, OWN), systemMemoryBytes());
   const heartbeatMs = numberOption('heartbeatMs', given.heartbeatMs);
   const ticketRotationMs = numberOption('ticketRotationMs', given.ticketRotationMs);
   const join = given.join === undefined ? [] : parseDirectors(given.join, 'join');

@@ -26,7 +26,6 @@ export { syncFile, syncFileData, syncNameOf, syncNameOfSync } from './sync-direc
 export { isMissingFile, readText, readTextSync } from './text-file.js';
 export { readLines } from './text-lines.js';
 export {
-  clearInterval,
   clearTimeout,
   loadWithRealTimers,
   nextIteration,
@@ -35,7 +34,6 @@ export {
   queueMicrotask,
   realDateMs,
   setImmediate,
-  setInterval,
   setTimeout,
   sleep,
 } from './time/real-timers.js';

@@ -2,7 +2,7 @@
  * Complete options for components that a test constructs directly. They equal those of a node with default settings,
  * except for the options that the test sets.
  */
-import { gossipNodeOptions, parseDirectorOptions, parseOptions } from '../../src/config/index.js';
+import { gossipNodeOptions, parseOptions } from '../../src/config/index.js';
 import { groupOptions, peerNetworkOptions } from '../../src/director/groups/options.js';
 import type { GossipOptions } from '../../src/gossip/core/options.js';
 import type { HistoryOptions } from '../../src/metadata/store/history-compactor.js';
@@ -10,7 +10,7 @@ import type { MetadataStoreDependencies } from '../../src/metadata/store/metadat
 import type { RaftOptions } from '../../src/raft/core/options.js';
 import type { PeerNetworkOptions, RaftGroupOptions } from '../../src/raft/index.js';
 
-const { raft, compression } = parseDirectorOptions();
+const { raft, compression } = parseOptions();
 const GROUP = groupOptions(raft);
 const PEER_NETWORK = peerNetworkOptions(raft, compression);
 

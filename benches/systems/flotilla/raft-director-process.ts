@@ -1,7 +1,7 @@
 /**
  * Entry point of a director process with default options, as `flotilla director` runs it. It can also write to itself.
  */
-import { parseDirectorOptions } from '../../../src/config/index.js';
+import { parseOptions } from '../../../src/config/index.js';
 import { letHeapGrow } from '../../../src/entries/system.js';
 import { Director, type DirectorOptions } from '../../../src/index.js';
 import { serveRequests } from '../../harness/child.js';
@@ -37,7 +37,7 @@ serveRequests({
     useTransportOf(system);
     const groups = Array.from({ length: userGroups }, (_, i) => ({ id: i + 1, machine: countingMachine() }));
     director = await Director.start({ ...options, groups, transport: benchTransport() });
-    return parseDirectorOptions({}).raft.electionTimeoutMs;
+    return parseOptions({}).raft.electionTimeoutMs;
   },
   /** The id of the leader that this director knows; empty for none. */
   leader: () => started().status().groups[0]?.leader ?? '',

@@ -58,12 +58,8 @@ export function ratio(range: Range, text: FieldText) {
 
 export function choice<const Choice extends string>(choices: readonly Choice[], text: FieldText) {
   const allowed = choices.join(', ');
-  const message = ({ input }: { readonly input: unknown }): string => {
-    const lacksQuotes = typeof input === 'number' && choices.some((known) => known === String(input));
-    return lacksQuotes ? `only strings, so write "${input}" in quotes` : allowed;
-  };
   return v.pipe(
-    v.custom<Choice>((input) => choices.some((known) => known === input), message),
+    v.custom<Choice>((input) => choices.some((known) => known === input), allowed),
     v.metadata({ ...text, kind: 'choice', allowed } satisfies FieldMetadata),
   );
 }

@@ -43,7 +43,7 @@ import { RunQueue } from './run-queue.js';
 import { type AcceptDecision, Acceptor, type DatagramSource } from './socket/acceptor.js';
 import { AddressSockets } from './socket/address-sockets.js';
 import { newConnectionId, supportsFragments } from './socket/connection-id.js';
-import { type BatchedSocket, DatagramBatch, DatagramSocket, type SocketBuffers } from './socket/datagram-socket.js';
+import { type BatchedSocket, DatagramBatch, DatagramSocket } from './socket/datagram-socket.js';
 import { FirstFlights, type SocketRead } from './socket/first-flights.js';
 import { ForeignDatagrams } from './socket/foreign-datagrams.js';
 import { FRAGMENT, PACKET_BYTES_MAX } from './socket/fragments.js';
@@ -172,11 +172,6 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
 
   get segmentation(): string {
     return this.socket.segmentation;
-  }
-
-  /** The socket buffer sizes that the kernel granted. */
-  get socketBuffers(): SocketBuffers {
-    return this.socket.buffers;
   }
 
   override listen(accept: (connection: Connection) => ConnectionHandler): void {

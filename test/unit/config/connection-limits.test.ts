@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import { type Options, parseDirectorOptions, parseWorkerOptions } from '../../../src/config/index.js';
+import { type Options, parseOptions, parseWorkerOptions } from '../../../src/config/index.js';
 
-for (const parse of [parseDirectorOptions, parseWorkerOptions]) {
+for (const parse of [parseOptions, parseWorkerOptions]) {
   describe(`the connection limits of ${parse.name}`, () => {
     /** The limit per certificate, and that per socket. */
     function limitsOf(options: Options, memoryGiB = 64): number[] {

@@ -4,7 +4,6 @@ import {
   endpointSettings,
   gossipNodeOptions,
   OPTION_DOCS,
-  parseDirectorOptions,
   parseOptions,
   schedulerSettings,
   serverLimits,
@@ -55,7 +54,7 @@ describe('the documented default of an option reaches the component that uses it
   });
 
   it('raft', () => {
-    const { raft, compression } = parseDirectorOptions();
+    const { raft, compression } = parseOptions();
     const { raft: protocol, ...group } = groupOptions(raft);
     const { snapshot, heartbeatWindowMs } = peerNetworkOptions(raft, compression);
     expect(snapshot.bytesPerSecond, 'no limit').to.equal(Number.POSITIVE_INFINITY);

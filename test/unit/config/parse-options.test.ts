@@ -1,13 +1,7 @@
 import { expect } from 'chai';
 import * as fc from 'fast-check';
 import { DURATION_FORMS, FlotillaError, LIMITS, SIZE_FORMS } from '../../../src/base/index.js';
-import {
-  gossipNodeOptions,
-  OPTION_DOCS,
-  parseClientOptions,
-  parseDirectorOptions,
-  parseWorkerOptions,
-} from '../../../src/config/index.js';
+import { gossipNodeOptions, OPTION_DOCS, parseClientOptions, parseWorkerOptions } from '../../../src/config/index.js';
 import { parseOptions, parseTransportOptions } from '../../../src/config/parse-options.js';
 
 describe('parseOptions', () => {
@@ -222,7 +216,7 @@ describe('options of the roles', () => {
     const common = ['transport', 'network', 'rpc', 'retry', 'reconnect', 'compression'];
     expect(parseClientOptions()).to.have.all.keys(...common, 'balancing', 'outlier');
     expect(parseWorkerOptions()).to.have.all.keys(...common, 'balancing', 'outlier', 'lease', 'gossip');
-    expect(parseDirectorOptions({})).to.have.all.keys(
+    expect(parseOptions({})).to.have.all.keys(
       ...common,
       'balancing',
       'outlier',

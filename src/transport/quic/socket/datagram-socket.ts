@@ -18,7 +18,7 @@ import { Segmentation } from './segmentation.js';
 import { handleOf, SocketOptions } from './socket-options.js';
 
 /** The socket buffer sizes as reported by the kernel. Linux reports about twice the requested size. */
-export interface SocketBuffers {
+interface SocketBuffers {
   readonly receiveBytes: number;
   readonly sendBytes: number;
 }
