@@ -90,16 +90,14 @@ export class ProcessHealth {
 
   /** After a pause, input or another timer may be handled before the timer that would reveal it. */
   private notePendingTimers(nowMs: number): void {
-    while (this.noteDelay(this.timers.nextMs(), nowMs)) this.timers.pop();
+    this.noteDelay(this.timers.nextMs(), nowMs);
   }
 
-  /** Returns whether the delay is a pause. */
-  private noteDelay(dueMs: number, nowMs: number): boolean {
-    if (nowMs - dueMs <= STALL_MS) return false;
+  private noteDelay(dueMs: number, nowMs: number): void {
+    if (nowMs - dueMs <= STALL_MS) return;
     const overlapping = this.pauses.splice(this.pauses.findLastIndex(({ endMs }) => endMs < dueMs) + 1);
     this.pauses.push({ startMs: Math.min(dueMs, overlapping[0]?.startMs ?? dueMs), endMs: nowMs });
     if (this.pauses.length > PAUSES_MAX) this.pauses.shift();
-    return true;
   }
 }
 

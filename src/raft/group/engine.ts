@@ -176,7 +176,7 @@ export class GroupEngine implements ApplierHost {
    * an idle follower, it is the only regular one.
    */
   private onTimer(nowMs: number, timerDueMs: number): void {
-    this.core.reportLateTimer(this.health.pausedSince(timerDueMs), nowMs);
+    this.core.reportLateTimer(nowMs - timerDueMs, nowMs);
     const dueMs = this.dueMs();
     if (nowMs >= dueMs || !this.tracker.isLeader) this.wake();
     else this.timer.fireBy(dueMs, nowMs);

@@ -67,8 +67,10 @@ describe('the health of a process', () => {
     process.pause();
     await clock.advance(1_000);
     expect(health.pausedSince(0)).to.equal(900);
-    await pauseFor(1_000, []);
+    await clock.advance(1_000);
     expect(health.pausedSince(0)).to.equal(1_900);
+    await pauseFor(1_000, []);
+    expect(health.pausedSince(0)).to.equal(2_900);
   });
 
   it('ignores timers that were cancelled or have fired on time', async () => {
