@@ -19,7 +19,7 @@ function reject(name: string, value: unknown): void {
   throw new FlotillaError(
     'OPTION_INVALID',
     `${name} is ${JSON.stringify(value)}, but this setting no longer exists: follow "If you set compatibility" in CHANGELOG.md, ` +
-      "above all by passing matchBy: 'id' when you submit child jobs, and then remove the setting",
+      "which says whether your child jobs need matchBy: 'id', and then remove the setting",
   );
 }
 

@@ -1,4 +1,5 @@
 export { optionWarnings } from './check-combinations.js';
+export { withoutCompatibility } from './compatibility.js';
 export { type ConfigFile, loadConfigFile, parseConfig } from './config-file.js';
 export { CONNECTIONS_PER_PEER } from './connection-limits.js';
 export {

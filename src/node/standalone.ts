@@ -13,6 +13,7 @@ import {
   replyCompression,
   schedulerSettings,
   serverLimits,
+  withoutCompatibility,
 } from '../config/index.js';
 import {
   type BackoffOptions,
@@ -136,6 +137,7 @@ export interface ServerOptions extends Omit<CompleteServerOptions, 'limits' | 'c
 export class RpcServer extends CompleteRpcServer {
   /** @throws FlotillaError `SERVICE_INVALID` when two services define the same method */
   constructor(options: ServerOptions) {
+    withoutCompatibility(options);
     const defaults = serverLimits(SETTINGS);
     // A standalone server does not know the `connectionsMax` of its endpoints, so it takes the smallest default.
     const limits = { ...defaults, connectionsPerPeerMax: CONNECTIONS_PER_PEER.min, ...options.limits };
@@ -162,6 +164,7 @@ function schedulerOptions(given: Partial<SchedulerOptions>): SchedulerOptions {
 }
 
 function channelOptions(options: ChannelOptions): CompleteChannelOptions {
+  withoutCompatibility(options);
   const given = CHANNEL_OPTIONS.read(options);
   const { timeoutMs } = given;
   const timeouts = timeoutMs === undefined ? CHANNEL.classTimeoutsMs : sameForAll(timeoutMs);

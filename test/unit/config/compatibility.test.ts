@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { parseConfig } from '../../../src/config/index.js';
+import { RpcChannel, RpcServer } from '../../../src/entries/transport.js';
 import { Cluster, ClusterClient, Director, Worker } from '../../../src/index.js';
 import { temporaryDirectory } from '../../support/certs.js';
 import { rejects } from '../../support/rejects.js';
@@ -32,6 +33,12 @@ describe('the removed setting compatibility', () => {
       await rejects(start({ compatibility: '0.6' }), /^option rpc.lanes is 0/);
     });
   }
+
+  it('stops a standalone server or channel', () => {
+    for (const Standalone of [RpcServer, RpcChannel]) {
+      expect(() => new Standalone({ compatibility: '0.4' } as never)).to.throw('option compatibility is "0.4"');
+    }
+  });
 
   it('is rejected in a file, unless it has its default value', () => {
     expect(() => parseConfig('compatibility = "0.4"', 'a.toml')).to.throw(/a.toml: option compatibility .*matchBy/);
