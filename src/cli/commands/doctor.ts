@@ -86,7 +86,7 @@ async function clusterFindings(flags: DoctorFlags): Promise<Finding[]> {
   } catch (error) {
     const todo =
       RpcError.from(error).reason === 'UNAUTHENTICATED'
-        ? 'check the certificates and CAs of both sides with `flotilla certs show`'
+        ? 'check the certificates and CAs of both sides with `flotilla certs show`, and their releases with `flotilla --version`'
         : "check --connect, --certs, the load on the directors' machines, and that UDP or TCP is not blocked";
     return [{ check: 'cluster', state: 'failed', found: messageOf(error), todo }];
   }
