@@ -43,7 +43,8 @@ async function open(kind: string, role: 'worker' | 'client', options: Partial<Qu
     logger: silentLogger,
     scheduler: () => new api.ClassScheduler(),
     ...options,
-    transport,
+    // The build of a release has no addon, which the test run's FLOTILLA_ENGINE asks for.
+    transport: { ...transport, engine: 'matrixai' },
   });
   released.push(made);
   return made;
