@@ -1,6 +1,6 @@
 import { type FileResult, fileFailure } from './messages.js';
 import { mayRetry } from './retries.js';
-import { isDeterministic, isExclusive, isLong, needsNewProcess, testTimeoutMs } from './test-files.js';
+import { isDeterministic, isExclusive, isLong, needsOwnProcess, testTimeoutMs } from './test-files.js';
 import { type Priority, TestProcess } from './test-process.js';
 
 export interface ScheduleOptions {
@@ -59,7 +59,7 @@ async function runInOneProcess(queue: string[], priority: Priority, options: Sch
     result = await child.run({ file: queue.shift()!, grep });
     files.push(result.file);
     onResult(result);
-  } while (result.failed.length === 0 && queue.length > 0 && !needsNewProcess(queue[0]!));
+  } while (result.failed.length === 0 && queue.length > 0 && ![result.file, queue[0]!].some(needsOwnProcess));
   const problem = await child.close(testTimeoutMs());
   // Any of the files may be the cause, so a retry of the last one would prove nothing.
   if (problem !== undefined && result.failed.length === 0) {

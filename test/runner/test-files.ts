@@ -38,10 +38,19 @@ export function isLong(file: string): boolean {
   return /^test\/process\/(?:attack|package|upgrade)\/.*\.full\.ts$/.test(file);
 }
 
-/** Whether the file looks for leaks in its process, where an earlier file may have left an endpoint open. */
-export function needsNewProcess(file: string): boolean {
-  return file.startsWith('test/integration/ownership/endings.');
+/** Whether the file may not share its process with earlier or later files. */
+export function needsOwnProcess(file: string): boolean {
+  return OWN_PROCESS.some((prefix) => file.startsWith(prefix));
 }
+
+const OWN_PROCESS: readonly string[] = [
+  // It looks for leaks, and an earlier file may have left an endpoint open.
+  'test/integration/ownership/endings.',
+  // These replace the readings of the system clock. Restoring them turns the monotonic time back, so that the pauses which the
+  // process has recorded would lie in the future of later files.
+  'test/integration/etcd/client-trust.',
+  'test/sim/programs/',
+];
 
 /** The time limit of a test, which `npx mocha` reads from the same file. */
 export function testTimeoutMs(): number {
