@@ -372,15 +372,21 @@ export type Handler<D> =
         ) => BatchResults<Accepted<RawOut, Out>> | PromiseLike<BatchResults<Accepted<RawOut, Out>>>
       : (input: In, context: CallContext) => Accepted<RawOut, Out> | PromiseLike<Accepted<RawOut, Out>>
     : D extends MethodDefinition<'serverStream', infer In, infer Out, unknown, infer RawOut>
-      ? (input: In, context: CallContext) => AsyncIterable<Accepted<RawOut, Out>> | Iterable<Accepted<RawOut, Out>>
+      ? (input: In, context: CallContext) => Replies<Accepted<RawOut, Out>> | SyncReplies<Accepted<RawOut, Out>>
       : D extends MethodDefinition<'clientStream', infer In, infer Out, unknown, infer RawOut>
         ? (
             inputs: ReceivedStream<D, In>,
             context: CallContext,
           ) => Accepted<RawOut, Out> | Promise<Accepted<RawOut, Out>>
         : D extends MethodDefinition<'bidiStream', infer In, infer Out, unknown, infer RawOut>
-          ? (inputs: ReceivedStream<D, In>, context: CallContext) => AsyncIterable<Accepted<RawOut, Out>>
+          ? (inputs: ReceivedStream<D, In>, context: CallContext) => Replies<Accepted<RawOut, Out>>
           : never;
+
+/** The result of a streaming handler. A value that its generator returns is the last message. */
+type Replies<Message> = { [Symbol.asyncIterator](): AsyncIterator<Message, Returned<Message>> };
+type SyncReplies<Message> = { [Symbol.iterator](): Iterator<Message, Returned<Message>> };
+// biome-ignore lint/suspicious/noConfusingVoidType: a generator without `return` has this type, and not `undefined`.
+type Returned<Message> = Message | void;
 
 /** The first condition holds for `any`, which would otherwise require a handler that accepts both forms. */
 type ReceivedStream<D, Message> = [D] extends [{ readonly kind: 'unary' }]

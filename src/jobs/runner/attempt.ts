@@ -77,11 +77,6 @@ export class Attempt {
     this.order = order;
   }
 
-  /** Whether the generator of a stream has returned a value. */
-  get hasReturnedValue(): boolean {
-    return this.call?.hasReturnedValue === true;
-  }
-
   /** Resolves with the final report. Never rejects. */
   async run(listener: AttemptListener): Promise<FinalReport> {
     const { token, method, id: job, attempt } = this.order;

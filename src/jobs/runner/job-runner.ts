@@ -19,7 +19,7 @@ export class JobRunner {
   /** By token. */
   private readonly attempts = new Map<string, Attempt>();
   private readonly reporter: Reporter;
-  private readonly warnings = new Set<string>();
+  private readonly warnedMethods = new Set<string>();
   /** Methods reported as ready. Their next job is not returned, or slow directors would let calls starve the jobs. */
   private readonly promised = new Set<string>();
   private readonly closing = new AbortController();
@@ -166,7 +166,7 @@ export class JobRunner {
     const { reporter } = this;
     const { calls } = this.deps;
     const { method, token, policy } = order;
-    if ((policy.attempts ?? 1) > 1 && !calls.isIdempotent(method)) this.warnOnce(method, ATTEMPTS_IGNORED);
+    if ((policy.attempts ?? 1) > 1 && !calls.isIdempotent(method)) this.warnOfAttempts(method);
     const waitsForSlot = this.promised.delete(method) && this.parents.size === 0;
     const attempt = new Attempt(this.deps, order, waitsForSlot);
     this.attempts.set(token, attempt);
@@ -175,7 +175,6 @@ export class JobRunner {
     attempt.setParent(this.parents.has(token));
     const report = await running;
     reporter.send(report);
-    if (attempt.hasReturnedValue) this.warnOnce(method, RETURN_VALUE_DROPPED);
     if (report.type !== 'busy') return;
     reporter.setReady(method, false);
     await calls.reserve(method);
@@ -183,10 +182,10 @@ export class JobRunner {
     reporter.setReady(method, true);
   }
 
-  private warnOnce(method: string, message: string): void {
-    const key = `${method} ${message}`;
-    if (this.warnings.has(key)) return;
-    this.warnings.add(key);
+  private warnOfAttempts(method: string): void {
+    if (this.warnedMethods.has(method)) return;
+    this.warnedMethods.add(method);
+    const message = 'the option attempts of a job is ignored, because only an idempotent method is retried';
     this.deps.logger.warn({ method }, message);
   }
 
@@ -224,9 +223,6 @@ const RETRY_MS = 200;
 /** A worker without attempts then waits to be woken again. */
 const GIVE_UP_MS = 30_000;
 const REPORT_RESERVE_MS = 2_000;
-const ATTEMPTS_IGNORED = 'the option attempts of a job is ignored, because only an idempotent method is retried';
-const RETURN_VALUE_DROPPED =
-  "a stream's return value is dropped: yield it instead, because a job's result is the last message";
 
 function revocationOf(isLost: boolean): RpcError {
   if (isLost) return RpcError.of('JOB_CLAIM_LOST', 'the attempt has lost its claim');

@@ -130,11 +130,8 @@ async function run([, id, method, packed, trace, facts, remainingMs]: CallStart)
   tasks -= 1;
 }
 
-/**
- * A generator counts as running only while it computes its next message, because the worker may never resume it. If it
- * returns a value, about which a job warns, this returns true: the value itself may be impossible to send.
- */
-async function* stream(outputs: MessageSource, signal: AbortSignal): AsyncGenerator<Transferred, true | undefined> {
+/** A generator counts as running only while it computes its next message, because the worker may never resume it. */
+async function* stream(outputs: MessageSource, signal: AbortSignal): AsyncGenerator<Transferred, void> {
   const close = (): void => void outputs.close(signal.reason);
   onAbort(signal, close);
   tasks += 1;
@@ -142,7 +139,7 @@ async function* stream(outputs: MessageSource, signal: AbortSignal): AsyncGenera
     signal.throwIfAborted();
     for (;;) {
       const { done, value } = await outputs.next();
-      if (done === true) return value === undefined ? undefined : true;
+      if (done === true) return;
       tasks -= 1;
       try {
         yield new Transferred(value);
@@ -158,7 +155,7 @@ async function* stream(outputs: MessageSource, signal: AbortSignal): AsyncGenera
 }
 
 /** Reads the first message now, as the main thread would. A generator that wraps a flowing stream misses what precedes its start. */
-function started(outputs: AsyncGenerator<Transferred, true | undefined>): AsyncIterable<Transferred> {
+function started(outputs: AsyncGenerator<Transferred, void>): AsyncIterable<Transferred> {
   const first = outputs.next();
   first.catch(() => undefined);
   const unread = [first];

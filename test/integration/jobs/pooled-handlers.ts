@@ -1,4 +1,4 @@
-import { defineService, implement, serverStream, unary } from '../../../src/index.js';
+import { defineService, implement, unary } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
 
 export const Book = defineService('book', {
@@ -6,7 +6,6 @@ export const Book = defineService('book', {
   page: unary<number, number>({ idempotent: true, earlierNames: ['leaf'] }),
   reprint: unary<number, number>(),
   cover: unary<void, unknown>(),
-  print: serverStream<void, string>(),
 });
 
 export const book = implement(Book, {
@@ -20,8 +19,4 @@ export const book = implement(Book, {
   reprint: async (input, parent): Promise<number> =>
     (await jobs(parent.client).service(Book).page(input, { id: 'title', parent, matchBy: 'id' })).result(),
   cover: (_input, { client }) => client.callWorker('book.leaf', 0),
-  async *print() {
-    yield 'half';
-    return 'book.pdf';
-  },
 });

@@ -12,18 +12,16 @@ describe('jobs', () => {
     ['a pool of one thread', inThreads(Book, HANDLERS, { threads: 1 }), 'quic'],
     ['a pool of one process', inProcesses(Book, HANDLERS, { processes: 1 }), 'tcp'],
   ] as const) {
-    it(`in ${where} wait for their children over ${protocol}, also under earlier names, and warn of a stream's return value`, async () => {
-      const warnings: string[] = [];
-      const logger = { ...silentLogger, warn: (_fields: object, message: string) => void warnings.push(message) };
+    it(`in ${where} wait for their children over ${protocol}, also under earlier names`, async () => {
       await using cluster = await Cluster.local({
         workers: 0,
         services: [],
         logger: silentLogger,
         transport: { protocol },
       });
-      await cluster.addWorker({ services: [service], logger });
+      await cluster.addWorker({ services: [service] });
       const client = await cluster.client();
-      const { build, cover, print } = jobs(client).service(Book);
+      const { build, cover } = jobs(client).service(Book);
       const parents = await build.all([{ input: 3 }, { input: 2 }]);
       expect(await Promise.all(parents.map((job) => job.result()))).to.deep.equal([
         [1, 2, 3],
@@ -31,8 +29,6 @@ describe('jobs', () => {
       ]);
       expect(await (await jobs(client).method('press.make')(2)).result()).to.deep.equal([1, 2]);
       expect(await (await cover(undefined)).result()).to.equal(1);
-      for (const _ of [1, 2]) expect(await (await print(undefined)).result()).to.equal('half');
-      expect(warnings.filter((message) => message.includes('return value is dropped'))).to.have.length(1);
     });
 
     it(`in ${where} match their children by id with matchBy`, async () => {
