@@ -122,7 +122,7 @@ async function run([, id, method, packed, trace, facts, remainingMs]: CallStart)
     const startStream = (): unknown => started(stream(MessageSource.hold(output), channel.signal));
     if (batch !== undefined && Array.isArray(output)) channel.finishBatch(output);
     else if (isStream) channel.finish('resolve', withinTrace(trace, startStream));
-    else channel.finish('resolve', new Transferred(output));
+    else channel.finish('resolve', output);
   } catch (error) {
     channel.finish('reject', error);
   }
@@ -131,7 +131,7 @@ async function run([, id, method, packed, trace, facts, remainingMs]: CallStart)
 }
 
 /** A generator counts as running only while it computes its next message, because the worker may never resume it. */
-async function* stream(outputs: MessageSource, signal: AbortSignal): AsyncGenerator<Transferred, void> {
+async function* stream(outputs: MessageSource, signal: AbortSignal): AsyncGenerator<unknown, void> {
   const close = (): void => void outputs.close(signal.reason);
   onAbort(signal, close);
   tasks += 1;
@@ -142,7 +142,7 @@ async function* stream(outputs: MessageSource, signal: AbortSignal): AsyncGenera
       if (done === true) return;
       tasks -= 1;
       try {
-        yield new Transferred(value);
+        yield value;
       } finally {
         tasks += 1;
       }
@@ -155,7 +155,7 @@ async function* stream(outputs: MessageSource, signal: AbortSignal): AsyncGenera
 }
 
 /** Reads the first message now, as the main thread would. A generator that wraps a flowing stream misses what precedes its start. */
-function started(outputs: AsyncGenerator<Transferred, void>): AsyncIterable<Transferred> {
+function started(outputs: AsyncGenerator<unknown, void>): AsyncIterable<unknown> {
   const first = outputs.next();
   first.catch(() => undefined);
   const unread = [first];
