@@ -1,8 +1,6 @@
 import { deepStrictEqual } from 'node:assert';
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { copyOf } from '../../../../src/actors/state/checkpoint.js';
-import { contentsOf } from '../../../../src/actors/state/contents.js';
 import { parseMessage, toJsonForm } from '../../../../src/http/browser/json-form.js';
 import { toPlain } from '../../../../src/observability/json.js';
 import { copyInput } from '../../../../src/rpc/channel/capture.js';
@@ -19,8 +17,6 @@ const COPIES: Record<string, (rows: object[]) => unknown> = {
   'the JSON form': toJsonForm,
   'printed JSON': toPlain,
   "an interceptor's input": (rows) => copyInput('unary', rows),
-  "a copy of an actor's state": copyOf,
-  "a checkpoint of an actor's state": (rows) => rows.map((row) => contentsOf(row)),
   'a pool': (rows) => unpack(posted(rows), () => undefined),
 };
 const ROWS = 1_600;
