@@ -73,7 +73,7 @@ function holdUnread(opened: unknown): MessageSource {
   if (!isSource(opened)) {
     throw operationError('INPUT_INVALID', 'the function of reopenable must return an iterable or async iterable');
   }
-  const source = MessageSource.hold(opened);
+  const source = MessageSource.hold(opened, 'input');
   if (InputUse.of(openPartOf(source.messages)).isReused) {
     throw operationError('INPUT_INVALID', 'the function of reopenable must return a new stream or iterator each time');
   }

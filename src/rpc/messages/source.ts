@@ -1,7 +1,7 @@
 import { AsyncResource } from 'node:async_hooks';
 import type { Readable } from 'node:stream';
 import { types } from 'node:util';
-import { RpcError } from '../../base/index.js';
+import { RpcError, typeOf } from '../../base/index.js';
 import type { Messages } from '../stream-input.js';
 import { attach, openPartOf } from './attach.js';
 import { FlowHold } from './flow-hold.js';
@@ -26,6 +26,8 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
   readonly messages: Messages;
   private iterator: AsyncIterator<unknown> | undefined;
   private isGenerator = false;
+  /** The value that a handler's generator returns is its last message. An interceptor's `for await` would drop it otherwise. */
+  private expectsReturnedValue: boolean;
   private observeRead: ((read: Read) => Read) | undefined;
   /** Whether the iterator has ended by itself, after which its `return` must not be called. */
   private hasEnded = false;
@@ -34,18 +36,20 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
   /** Set if someone other than the reader has closed it. */
   private interruption: { readonly reason: unknown } | undefined;
 
-  constructor(messages: Messages) {
+  constructor(messages: Messages, role: Role = 'input') {
     this.messages = messages;
+    this.expectsReturnedValue = role === 'output';
     // A file can fail to open before it is read, or after it is closed. The reader gets the error from the iterator.
     if (isNodeStream(messages) && !messages.listeners('error').includes(ignore)) messages.on('error', ignore);
   }
 
   /** Takes hold of what a handler or another function has returned, so that nothing is lost before the first read. */
-  static hold(returned: unknown): MessageSource {
-    const messages = attach(returned);
+  static hold(returned: unknown, role: Role = 'output'): MessageSource {
+    const isSyncOutput = role === 'output' && typeOf(returned) === 'Generator';
+    const messages = attach(isSyncOutput ? withReturnedValue(returned as Generator) : returned);
     if (isNodeStream(messages)) InputUse.of(messages);
     FlowHold.of(messages)?.hold(true);
-    return new MessageSource(messages);
+    return new MessageSource(messages, role);
   }
 
   /** The source that has begun to read these messages, and so is responsible for closing them. */
@@ -70,7 +74,8 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
 
   next(): Promise<IteratorResult<unknown>> {
     if (this.closing !== undefined) return this.end(END);
-    const read = this.read(this.iterator ?? this.open());
+    const step = this.read(this.iterator ?? this.open());
+    const read = this.expectsReturnedValue ? step.then(this.returnedAsMessage) : step;
     return this.observeRead?.(read) ?? read;
   }
 
@@ -113,6 +118,12 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
     });
   }
 
+  private readonly returnedAsMessage = (step: IteratorResult<unknown>): IteratorResult<unknown> => {
+    if (step.done !== true || step.value === undefined) return step;
+    this.expectsReturnedValue = false;
+    return { done: false, value: step.value };
+  };
+
   private async end(last: IteratorResult<unknown>): Promise<IteratorResult<unknown>> {
     if (this.interruption === undefined) return last;
     throw this.interruption.reason ?? RpcError.of('CANCELLED_BY_CALLER', 'the call of this stream has ended');
@@ -126,6 +137,8 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
     this.iterator = iteratorOf(messages);
     // The library's own feeds replace `return` with one that interrupts them.
     this.isGenerator = types.isGeneratorObject(this.iterator) && !Object.hasOwn(this.iterator, 'return');
+    // A hand-written iterator may end with any value. Generators have `throw`, also those that a compiler has rewritten.
+    this.expectsReturnedValue &&= hasMethod(this.iterator, 'throw');
     if (isOpenBeforeRead(openPart)) readers.set(openPart, this);
     return this.iterator;
   }
@@ -164,7 +177,13 @@ async function* bodyOf(request: Readable): AsyncGenerator<unknown> {
 }
 
 async function* asAsync(messages: Iterable<unknown>): AsyncGenerator<unknown> {
-  return yield* messages;
+  yield* messages;
+}
+
+/** Interceptors read a synchronous generator directly, and not through its `MessageSource`. */
+function* withReturnedValue(messages: Generator<unknown, unknown>): Generator<unknown, void> {
+  const returned = yield* messages;
+  if (returned !== undefined) yield returned;
 }
 
 /** The `return` of a web stream's own iterator waits for the pending read. */
@@ -183,6 +202,8 @@ function webIterator(stream: ReadableStream<unknown>): AsyncIterator<unknown> {
     },
   };
 }
+
+type Role = 'input' | 'output';
 
 function ignore(): void {}
 
