@@ -90,16 +90,17 @@ async function respond(
   isDefined: boolean,
 ): Promise<Response> {
   const isUpload = method.definition.kind === 'clientStream';
-  const { headers, input } = await exchange.prepare(async () => ({
+  const { headers, call } = await exchange.prepare(async () => ({
     headers: await callHeaders(exchange.request, currentName, exchange.settings),
-    input: isUpload ? await readUpload(exchange, format, method, isDefined) : await readInput(exchange, format),
+    call: isUpload
+      ? await readUpload(exchange, format, method, isDefined)
+      : { method, input: await readInput(exchange, format) },
   }));
+  const { input } = call;
   if (!isUpload) exchange.input = input;
-  // The first chunk of a binary body is no request, whatever the workers' definition is.
-  const upload = format === 'bytes' ? { ...method, lacksRequest: true } : method;
   const reply = isUpload
     ? await client
-        .clientStream(upload, input as Messages, exchange.uploadOptions(headers, client.timeoutMs))
+        .clientStream(call.method, input as Messages, exchange.uploadOptions(headers, client.timeoutMs))
         .catch(rejectLargeUpload)
     : await client.unary(method, input, exchange.callOptions(headers));
   exchange.release();

@@ -122,18 +122,15 @@ export interface MethodRef {
   /** `service.method`. */
   readonly name: string;
   readonly definition: AnyMethod;
-  /** Whether the caller knows of no request before its messages. One that calls by name may send it as the first. @internal */
+  /** Whether no request precedes the messages. `undefined` if the caller knows the method only by name. @internal */
   readonly lacksRequest?: boolean | undefined;
-  /** With `lacksRequest`: whether the input is a byte stream. @internal */
-  readonly sendsChunks?: boolean | undefined;
 }
 
 /** Returns what a {@link Caller} needs to call one method of a service. */
 export function methodRef<Name extends string>(service: Service<Record<Name, AnyMethod>>, method: Name): MethodRef {
   const ref = { name: methodName(service.name, method), definition: service.methods[method] };
   const { kind, streamRequest } = ref.definition ?? {};
-  const lacksRequest = (kind === 'clientStream' || kind === 'bidiStream') && streamRequest === undefined;
-  return lacksRequest ? { ...ref, lacksRequest } : ref;
+  return kind === 'clientStream' || kind === 'bidiStream' ? { ...ref, lacksRequest: streamRequest === undefined } : ref;
 }
 
 /** Whether a call is safe to retry. The call's option takes precedence over the method's definition. */

@@ -136,7 +136,8 @@ async function* call(
     signal?.throwIfAborted();
     const all = headersOf(method, headers, hasTimeout ? timeoutMs : undefined);
     const prefix = method.streamRequest ? [(input as RequestAndMessages).request] : [];
-    const body = inputs === undefined ? stringifyMessage(input) : await bodyOf(prefix, inputs, all, controller.signal);
+    const body =
+      inputs === undefined ? stringifyMessage(input) : await bodyOf(kind, prefix, inputs, all, controller.signal);
     signal?.throwIfAborted();
     isSent = true;
     const init = { method: 'POST', headers: all, body, signal: controller.signal };
@@ -182,10 +183,17 @@ function inputsOf({ kind, streamRequest }: AnyMethod, input: unknown): Inputs | 
 }
 
 /**
- * Adds the size of a byte stream to `headers`, which allows the gateway to split its large chunks. Like the other extensions, it is
- * a parameter of `accept`: a new header would need a CORS rule, and routers may compare the content type exactly.
+ * Declares in `headers` whether the body begins with a request, and the size of a byte stream, which allows the gateway to split its
+ * large chunks. Like the other extensions, these are parameters of `accept`: a new header would need a CORS rule, and routers may
+ * compare the content type exactly.
  */
-async function bodyOf(prefix: unknown[], inputs: Inputs, headers: Headers, signal: AbortSignal): Promise<Blob> {
+async function bodyOf(
+  kind: string,
+  prefix: unknown[],
+  inputs: Inputs,
+  headers: Headers,
+  signal: AbortSignal,
+): Promise<Blob> {
   const parts = prefix.map((message) => encodeEnvelope(0, stringifyMessage(message)));
   // The gateway would take a binary request for a chunk.
   let isBytes = inputs.isByteStream && !ArrayBuffer.isView(prefix[0]);
@@ -204,8 +212,11 @@ async function bodyOf(prefix: unknown[], inputs: Inputs, headers: Headers, signa
     signal.addEventListener('abort', () => reject(signal.reason));
     collect().then(resolve, reject);
   });
-  // Without the header, `fetch` would accept any type.
-  if (isBytes) headers.set('accept', `${headers.get('accept') ?? '*/*'}, ${ENVELOPES_TYPE}; bytes=${sizeBytes}`);
+  if (kind === 'clientStream') {
+    const parameters = `${isBytes ? `bytes=${sizeBytes}; ` : ''}request=${prefix.length > 0}`;
+    // Without the header, `fetch` would accept any type.
+    headers.set('accept', `${headers.get('accept') ?? '*/*'}, ${ENVELOPES_TYPE}; ${parameters}`);
+  }
   return new Blob(parts);
 }
 

@@ -12,7 +12,7 @@ import {
   hasStreamResult,
 } from '../interceptor.js';
 import { captureMessage } from '../messages/encoding.js';
-import { isCollection, isNodeStream } from '../messages/source-kinds.js';
+import { isCollection } from '../messages/source-kinds.js';
 import type { MethodKind } from '../service.js';
 import { hasRequest } from '../stream-input.js';
 import { isTypedArray } from '../wire/marks.js';
@@ -35,7 +35,7 @@ export function capturingChain<Options extends CallOptions>(
 ): ClientInvoke<Options> {
   const send = withPreparedInput<Options>(
     (method, input) => (capturesItself?.(method) === true ? input : captureInput(method, input)),
-    (request) => start(request.method.lacksRequest === true ? withInputForm(request) : request),
+    (request) => start(withInputForm(request)),
   );
   const innermost: ClientInvoke<Options> = (request) => ownStream(caller, request, send);
   if (interceptors.length === 0) return innermost;
@@ -47,12 +47,11 @@ export function capturingChain<Options extends CallOptions>(
   return (request) => ownStream(caller, request, intercept, true);
 }
 
-/** Notes in the method what the input shows about a missing request. An interceptor may have added one. */
+/** Notes in the method that the input has a request. An interceptor may have added it, or the caller may lack the definition. */
 function withInputForm<Options extends CallOptions>(request: ClientRequest<Options>): ClientRequest<Options> {
   const { method, input } = request;
-  if (hasRequest(input)) return { ...request, method: { ...method, lacksRequest: false } };
-  const sendsChunks = isNodeStream(input) && input.readableObjectMode === false;
-  return sendsChunks ? { ...request, method: { ...method, sendsChunks } } : request;
+  if (!hasStreamInput(method.definition.kind) || !hasRequest(input)) return request;
+  return { ...request, method: { ...method, lacksRequest: false } };
 }
 
 /** An error that an interceptor throws describes the intercepted call. `ownStream` marks those of a stream of replies. */

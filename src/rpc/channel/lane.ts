@@ -251,8 +251,8 @@ export class ClientLanes {
     deadlineMs: number,
     nowMs: number,
   ): void {
-    const flags =
-      (method.lacksRequest === true ? FLAG.NO_REQUEST : 0) | (method.sendsChunks === true ? FLAG.CHUNKS : 0);
+    const flag = method.lacksRequest === true ? FLAG.NO_REQUEST : FLAG.HAS_REQUEST;
+    const flags = method.lacksRequest === undefined ? 0 : flag;
     endFrame(out, this.begin(out, FRAME.OPEN, flags, id, method, options, deadlineMs, nowMs));
   }
 

@@ -78,7 +78,9 @@ export const FLAG = {
   TIMESTAMP: 0x10,
   /** REQUEST, OPEN: a handler makes the call. A worker sends it only to itself, so it needs no feature. */
   NESTED: 0x20,
-  /** OPEN: the caller knows of no request before its messages. It changes no layout, so it needs no feature. */
+  /** OPEN: the first message is a request. Like `NO_REQUEST`, it changes no layout, so it needs no feature. */
+  HAS_REQUEST: 0x08,
+  /** OPEN: no request precedes the messages. A caller that knows the method only by name sets neither flag. */
   NO_REQUEST: 0x40,
   /** OPEN, with `NO_REQUEST`: the messages are the chunks of a byte stream. */
   CHUNKS: 0x80,

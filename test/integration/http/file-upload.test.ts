@@ -41,7 +41,7 @@ describe('a file that the browser client uploads', () => {
     });
     await put(byteStream(randomBytes(10), 10));
     expect(sent.get('content-type')).to.equal('application/connect+json');
-    expect(sent.get('accept')).to.equal('*/*, application/connect+json; bytes=10');
+    expect(sent.get('accept')).to.equal('*/*, application/connect+json; bytes=10; request=false');
   });
 
   it('fails if it is shorter than its declared size', async () => {
