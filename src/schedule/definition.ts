@@ -25,8 +25,8 @@ export interface ScheduleOptions {
    */
   readonly interrupted?: 'skip' | 'retry' | undefined;
   /**
-   * Aborts the signal of a run after this time. A run that has not ended 5 s later fails and loses its claim, so that the next
-   * one can start and may overlap it. Default: no limit.
+   * Aborts the signal of a run after this time, and fails it. A run that has not ended 5 s later loses its claim, so that the
+   * next one can start and may overlap it. Default: no limit.
    */
   readonly timeoutMs?: Duration | undefined;
   /** With false, a run that ignores `timeoutMs` keeps its claim until it ends, so the next one cannot overlap it. Default true. */
@@ -41,7 +41,10 @@ export interface JobContext {
   readonly scheduledAt: Date;
   /** 1, or more with `interrupted: 'retry'`. */
   readonly attempt: number;
-  /** Aborted before another worker can start a run, when a drain runs out of time, and after `timeoutMs`. */
+  /**
+   * Aborted before another worker can start a run, when a drain runs out of time, and after `timeoutMs`. The run has then not
+   * succeeded, even if the handler returns.
+   */
   readonly signal: AbortSignal;
   /** Larger than that of every earlier run of this schedule. A resource that rejects smaller tokens is safe from a paused worker. */
   readonly fencingToken: number;

@@ -39,6 +39,8 @@ export async function execute(
         throw RpcError.of('DEADLINE', `the run ignored its signal after ${timeoutMs} ms, and was abandoned`);
       }
     }
+    // A handler may stop by returning, as with `while (!signal.aborted)`, so its work may be incomplete.
+    signal.throwIfAborted();
     return { outcome: 'succeeded' };
   } catch (err) {
     const outcome = isInterrupted() ? 'interrupted' : 'failed';
