@@ -10,11 +10,12 @@ import type { Member } from '../systems/actors/node-process.js';
 /**
  * Measures actors with their default lease. `plain` is an ordinary method on the same worker that gets the same message, a key and
  * a number; `bare` gets only the number. `saving` is an actor's method that saves in each call. `map` changes one of 20,000
- * entries of a `Map`. `large` reads an array of 1,000 objects, and `readOnly` does so without a checkpoint.
+ * entries of a `Map`. `read1k` and `read100k` read a state of 1 or 100 kB, `save1k` and `save100k` change and save it, and `readOnly`
+ * reads the larger one in a `readOnly` method.
  */
 export const actorsSuite: Suite = {
   cases: ['calls', 'idle', 'kill'],
-  systems: ['flotilla', 'plain', 'bare', 'saving', 'map', 'large', 'readOnly'],
+  systems: ['flotilla', 'plain', 'bare', 'saving', 'map', 'read1k', 'save1k', 'read100k', 'save100k', 'readOnly'],
   goals: [
     { case: 'calls', system: 'flotilla', metric: 'rps', against: { system: 'plain' }, atLeast: 0.7 },
     { case: 'idle', system: 'flotilla', metric: 'bytesPerActor', atMost: 1_000 },

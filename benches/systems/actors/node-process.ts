@@ -35,11 +35,28 @@ const counters = implementActor(Counter, {
     pid: () => process.pid,
   },
 });
-const List = defineActor('list', { count: unary<void, number>(), peek: unary<void, number>() });
+const List = defineActor('list', {
+  count: unary<void, number>(),
+  peek: unary<void, number>(),
+  raise: unary<void, void>(),
+});
+/** The key is the number of items, each of which takes about 57 bytes in the store. */
 const lists = implementActor(List, {
-  state: () => Array.from({ length: 1_000 }, (_, id) => ({ id, text: `item ${id}` })),
+  state: (key) => ({
+    revision: 0,
+    items: Array.from({ length: Number(key) }, (_, id) => ({
+      id,
+      text: `item number ${id} of the list`,
+      price: id * 3,
+      done: false,
+    })),
+  }),
   readOnly: ['peek'],
-  handlers: { count: ({ state }) => state.length, peek: ({ state }) => state.length },
+  handlers: {
+    count: ({ state }) => state.items.length,
+    peek: ({ state }) => state.items.length,
+    raise: (list) => list.save({ ...list.state, revision: list.state.revision + 1 }),
+  },
 });
 const Index = defineActor('index', { raise: unary<number, void>() });
 const indexes = implementActor(Index, {
@@ -74,7 +91,7 @@ serveRequests({
     const plain = client.service(Plain);
     const keys = Array.from({ length: ACTIVE }, (_, index) => `active-${index}`);
     const actors = keys.map((key) => Counter.at(client, key));
-    const list = List.at(client, 'list');
+    const [small, large] = [List.at(client, '18'), List.at(client, '1750')];
     const index = Index.at(client, 'index');
     let next = 0;
     const actor = () => actors[next++ % ACTIVE] as (typeof actors)[number];
@@ -83,8 +100,11 @@ serveRequests({
       bare: () => plain.bare(1),
       flotilla: () => actor().add(1),
       map: () => index.raise(next++ % INDEXED),
-      large: () => list.count(),
-      readOnly: () => list.peek(),
+      read1k: () => small.count(),
+      save1k: () => small.raise(),
+      read100k: () => large.count(),
+      save100k: () => large.raise(),
+      readOnly: () => large.peek(),
       saving: () => actor().save(1),
     };
     return closedLoop(calls[system as keyof typeof calls], { ...options, onMeasuring: () => emit('measuring') });
