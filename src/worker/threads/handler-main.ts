@@ -29,7 +29,7 @@ import { setUpRunner } from './setup-module.js';
 import { hasTeardowns, runTeardowns } from './teardown.js';
 import { prepareThreadExit } from './thread-exit.js';
 import { withinTrace } from './trace.js';
-import { type PackedError, packError, Transferred } from './values.js';
+import { type PackedError, packError } from './values.js';
 import { linkOfProcess, linkOfThread } from './worker-link.js';
 
 const methods = new Map<string, { readonly definition: MethodDefinition; readonly handler: UntypedHandler }>();
