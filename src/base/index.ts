@@ -133,7 +133,7 @@ export {
   type WaitLimit,
 } from './retry-policy.js';
 export { Rotation } from './rotation.js';
-export { DENSE_SLOTS_MAX, isSparse, makeSparse, objectOf, shallowCopy } from './sparse-objects.js';
+export { DENSE_SLOTS_MAX, denseBytes, isSparse, makeSparse, objectOf, shallowCopy } from './sparse-objects.js';
 export { Tally } from './tally.js';
 export type { Clock, LoopDelay, LoopMeter, SchedulerTimes, Timer } from './time/clock.js';
 export { LIVENESS_TIMER } from './time/clock.js';

@@ -44,6 +44,8 @@ export const LIMITS = {
   messageDepthMax: BROWSER_LIMITS.messageDepthMax,
   /** Values in a message. This bounds the memory needed to decode it. */
   messageElementsMax: 500_000,
+  /** Memory of a schema's copy of the objects with sparse integer keys in one message. `{ 1000: 1 }` takes 12 kB. */
+  schemaCopyBytesMax: 64 * MiB,
   /** Entries of a `Set` or `Map` with numeric keys, if their hashes collide or the receiver lacks the feature `number-keys`. */
   messageNumberKeysMax: BROWSER_LIMITS.messageNumberKeysMax,
   /** In-flight calls per connection. A call id has a 16-bit slot. */
@@ -212,7 +214,7 @@ export const LIMITS = {
   jobIdCharsMax: 256,
   /** Length at which a job's error message is truncated. */
   jobErrorCharsMax: 1_000,
-  /** Size above which the `details` of a job's error are dropped. */
+  /** Size above which the `details` of a job's error are omitted. */
   jobDetailsBytesMax: 8 * KiB,
   /** Attempts in the history of a job. */
   jobAttemptsKeptMax: 5,

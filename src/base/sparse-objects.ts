@@ -12,11 +12,21 @@ export function isSparse(keys: readonly string[]): boolean {
   return false;
 }
 
-/** Makes an empty object store integer keys in a hash table, as V8 does permanently after a key of 2^29 or more. */
-export function makeSparse(object: Record<string, unknown>): Record<string, unknown> {
-  object[1_000_000_000] = 0;
-  Reflect.deleteProperty(object, 1_000_000_000);
-  return object;
+/**
+ * The size of that array in a copy of a sparse object, and 0 for other objects. V8 changes to a hash table for a key that is
+ * 1,024 beyond the array's end, such as a year, and for a mostly empty array of more than 5,000 slots.
+ */
+export function denseBytes(object: object): number {
+  const keys = Object.keys(object);
+  let slots = 0;
+  for (const key of isSparse(keys) ? keys : []) if (+key >= slots && +key < slots + 1_024) slots = 1.5 * +key + 17;
+  return 8 * Math.min(slots, 5_000);
+}
+
+/** Makes an object store integer keys in a hash table, as V8 does permanently after a key of 2^29 or more. */
+export function makeSparse(object: object): Record<string, unknown> {
+  if (!(1e9 in object) && Reflect.set(object, 1e9, 0)) Reflect.deleteProperty(object, 1e9);
+  return object as Record<string, unknown>;
 }
 
 /** Like `Object.fromEntries`. */

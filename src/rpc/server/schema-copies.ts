@@ -1,0 +1,59 @@
+/**
+ * Bounds the memory of a schema's copies. Our decoders keep `{ 1000: 1 }` small, but `z.record` and its like assign the keys to a
+ * new object, for which V8 allocates 12 kB. So 1 MB of such rows would take 1 GB.
+ */
+import type { StandardSchemaV1 } from '@standard-schema/spec';
+import { denseBytes, isPromise, LIMITS, makeSparse } from '../../base/index.js';
+
+type Result = StandardSchemaV1.Result<unknown>;
+
+/**
+ * Runs `validate`, unless its copy of the message could exceed `LIMITS.schemaCopyBytesMax`. The result is then made small again,
+ * because those of many messages may be alive together: in a stream's queue, a batch or a handler's list.
+ */
+export function boundCopies<Schema>(
+  validate: (schema: Schema, message: unknown) => Result | Promise<Result>,
+  schema: Schema,
+  message: unknown,
+): Result | Promise<Result> {
+  const objects: object[] = [];
+  collectIndexed(message, objects, 0);
+  const bytes = objects.reduce((sum, object) => sum + denseBytes(object), 0);
+  if (bytes > LIMITS.schemaCopyBytesMax) {
+    const problem = `a copy of its objects with sparse integer keys takes ${mib(bytes)}, but the limit is ${mib(LIMITS.schemaCopyBytesMax)}`;
+    return { issues: [{ message: `${problem}; send fewer in one message, prefix their keys, or use a Map for each` }] };
+  }
+  const result = validate(schema, message);
+  if (bytes === 0) return result;
+  return isPromise(result) ? result.then(shrink) : shrink(result);
+}
+
+function shrink(result: Result): Result {
+  const objects: object[] = [];
+  if (result.issues === undefined) collectIndexed(result.value, objects, 0);
+  for (const object of objects) if (denseBytes(object) > 0) makeSparse(object);
+  return result;
+}
+
+/** Finds the plain objects whose first key may be an integer. Returns false at a cycle, which only a handler can have made. */
+function collectIndexed(value: unknown, found: object[], depth: number): boolean {
+  if (typeof value !== 'object' || value === null) return true;
+  if (depth > DEPTH_MAX) return false;
+  if (Array.isArray(value)) return value.every((item) => collectIndexed(item, found, depth + 1));
+  if (Object.getPrototypeOf(value) !== Object.prototype) {
+    return !(value instanceof Map || value instanceof Set) || collectIndexed([...value], found, depth);
+  }
+  let count = 0;
+  for (const key in value) {
+    if (count++ === 0 && key.charCodeAt(0) <= 0x39) found.push(value);
+    if (!collectIndexed((value as Record<string, unknown>)[key], found, depth + 1)) return false;
+  }
+  return true;
+}
+
+function mib(bytes: number): string {
+  return `${Math.ceil(bytes / 2 ** 20)} MiB`;
+}
+
+/** A `Map` takes two levels, and an output may wrap an input. */
+const DEPTH_MAX = 3 * LIMITS.messageDepthMax;
