@@ -11,11 +11,7 @@ type Result = StandardSchemaV1.Result<unknown>;
  * Runs `validate`, unless its copy of the message could exceed `LIMITS.schemaCopyBytesMax`. The result is then made small again,
  * because those of many messages may be alive together: in a stream's queue, a batch or a handler's list.
  */
-export function boundCopies<Schema>(
-  validate: (schema: Schema, message: unknown) => Result | Promise<Result>,
-  schema: Schema,
-  message: unknown,
-): Result | Promise<Result> {
+export function boundCopies(message: unknown, validate: () => Result | Promise<Result>): Result | Promise<Result> {
   const objects: object[] = [];
   collectIndexed(message, objects, 0);
   const bytes = objects.reduce((sum, object) => sum + denseBytes(object), 0);
@@ -23,7 +19,7 @@ export function boundCopies<Schema>(
     const problem = `a copy of its objects with sparse integer keys takes ${mib(bytes)}, but the limit is ${mib(LIMITS.schemaCopyBytesMax)}`;
     return { issues: [{ message: `${problem}; send fewer in one message, prefix their keys, or use a Map for each` }] };
   }
-  const result = validate(schema, message);
+  const result = validate();
   if (bytes === 0) return result;
   return isPromise(result) ? result.then(shrink) : shrink(result);
 }

@@ -10,7 +10,7 @@ const Rows = v.array(v.record(v.string(), v.number()));
 const validate = (schema: StandardSchemaV1, message: unknown) => schema['~standard'].validate(message);
 const rowsOf = (row: string, count: number) => parseMessage(`[${Array(count).fill(row)}]`) as object[];
 const check = (schema: StandardSchemaV1, message: unknown) =>
-  boundCopies(validate, schema, message) as StandardSchemaV1.Result<unknown>;
+  boundCopies(message, () => validate(schema, message)) as StandardSchemaV1.Result<unknown>;
 
 describe('the copies that a schema makes of objects with integer keys', () => {
   it('take no more memory than their estimate', () => {
