@@ -83,9 +83,8 @@ export class ReadinessMonitor {
         : { reason: `the health check took more than ${formatDuration(health.timeoutMs)}` };
       if (signal.aborted) return;
       onResult(failure);
+      // A late check is abandoned, because it may never end, like a query on a dead connection.
       if (!isInTime) running.abort(new Error(failure?.reason));
-      // More checks would only add load to whatever this one is waiting for.
-      await outcome;
       this.onClose.delete(abort);
       await pause(this.clock, health.intervalMs, signal);
     }
@@ -116,7 +115,9 @@ interface Failure {
 /** Runs a check. Never rejects. */
 async function failureOf({ check }: HealthCheck, signal: AbortSignal): Promise<Failure | undefined> {
   try {
-    return (await check({ signal })) === false ? { reason: FAILED } : undefined;
+    const result = await check({ signal });
+    const hasFailed = result === false || (result as Partial<Response> | undefined)?.ok === false;
+    return hasFailed ? { reason: FAILED } : undefined;
   } catch (thrown) {
     return { reason: reasonOf(thrown ?? ''), cause: describeThrown(thrown ?? '') };
   }

@@ -65,8 +65,8 @@ export function readiness(name: string, options: ReadinessOptions = {}): Readine
 
 export interface ReadinessOptions {
   /**
-   * A health check. It fails if it throws, rejects, returns `false` or exceeds `timeoutMs`. The first one runs before the
-   * worker takes any work, and the next never starts before the last has ended. Default: none.
+   * A health check. It fails if it throws, rejects, exceeds `timeoutMs`, or returns `false` or a result whose `ok` is false,
+   * such as a `Response` with an error status. The first one runs before the worker takes any work. Default: none.
    */
   readonly check?: ((context: { readonly signal: AbortSignal }) => unknown) | undefined;
   /** Time between the end of a check and the start of the next. Default 5 s. */

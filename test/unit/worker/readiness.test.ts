@@ -16,6 +16,11 @@ describe('readiness', () => {
   const outcomes: Record<string, readonly [check: () => unknown, reason: string | undefined]> = {
     'returns nothing': [() => undefined, undefined],
     'resolves to false': [async () => false, 'db: the health check has failed'],
+    'returns a response with status 200': [() => new Response(), undefined],
+    'returns a response with status 500': [
+      () => new Response(null, { status: 500 }),
+      'db: the health check has failed',
+    ],
     throws: [() => JSON.parse(''), 'db: Unexpected end of JSON input'],
     rejects: [() => Promise.reject(new Error('no route')), 'db: no route'],
     'rejects with something that has no text': [
@@ -33,21 +38,28 @@ describe('readiness', () => {
     });
   }
 
-  it('aborts a late check, ignores its result, and starts the next only after it has ended', async () => {
+  it('abandons a check that never ends, and recovers with the next', async () => {
     const signals: AbortSignal[] = [];
-    const late = deferred<void>();
-    const check = ({ signal }: { signal: AbortSignal }) => (signals.push(signal) === 1 ? late.promise : true);
+    const check = ({ signal }: { signal: AbortSignal }) => (signals.push(signal) === 1 ? deferred().promise : true);
     const monitor = monitorOf(readiness('db', { check, intervalMs: '1s', timeoutMs: 100 }));
-    await clock.advance(60_000);
+    await clock.advance(1_000);
     expect(signals.map(({ aborted }) => aborted)).to.deep.equal([true]);
-    late.resolve();
-    await clock.advance(900);
     expect(monitor.causes.reason).to.include('took more than');
     await clock.advance(200);
     expect(monitor.causes.reason).to.equal(undefined);
     monitor.close();
     await clock.advance(60_000);
     expect(signals).to.have.length(2);
+  });
+
+  it('ignores the result of an abandoned check', async () => {
+    const late = deferred<boolean>();
+    const results = [late.promise];
+    const { causes } = monitorOf(readiness('db', { check: () => results.pop() ?? false }));
+    await clock.advance(11_000);
+    late.resolve(true);
+    await clock.advance(1);
+    expect(causes.reason).to.equal('db: the health check has failed');
   });
 
   it('does not blame a check for a blocked event loop', async () => {
