@@ -160,12 +160,12 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   }
 
   /**
-   * Calls a unary method once at every worker that serves it and matches. Draining workers are left out, and so are
-   * workers whose leases have expired, unless they answer a ping. Resolves to one result per worker,
-   * sorted by worker id; the list is empty when no worker matches. A worker's failure is part of
-   * its result and does not reject the promise.
+   * Calls a unary method once at every worker of its service that matches. Resolves to one result per worker, sorted by
+   * worker id; the list is empty when the filter matches none. A worker's failure is part of its result, also if it is
+   * draining or lacks the method. A worker whose lease has expired counts only if it answers a ping.
    *
-   * @throws RpcError `METHOD_UNKNOWN`, `KIND_MISMATCH`, `CLOSED`, `INPUT_INVALID` (options); FlotillaError `FILTER_INVALID`
+   * @throws RpcError `NO_WORKER` when no worker has the service, `METHOD_UNKNOWN`, `KIND_MISMATCH`, `CLOSED`,
+   *   `INPUT_INVALID` (options); FlotillaError `FILTER_INVALID`
    */
   async callAllWorkers(
     method: string,
@@ -177,20 +177,9 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     const checked = withFilter(options, filter);
     const { router } = this.env;
     const ref = router.advertised(method);
-    if (ref === undefined) {
-      const error = noWorker(router.route(method, undefined), router.known);
-      if (error.reason === 'METHOD_UNKNOWN') throw error;
-      return [];
-    }
+    if (ref === undefined) throw noWorker(router.route(method, undefined), router.known);
     if (ref.definition.kind !== 'unary') throw kindMismatch(ref);
-    const { workers } = router.route(method, checked.filter);
-    return await broadcast(
-      this.env,
-      this.lifetime,
-      workers,
-      { method: ref, input, options: checked },
-      this.deps.interceptors,
-    );
+    return await broadcast(this.env, this.lifetime, { method: ref, input, options: checked }, this.deps.interceptors);
   }
 
   /** Returns the workers that are known now, like `registry.workers(filter)`. */

@@ -34,9 +34,14 @@ export function noWorker(
   }
   const similar = nearest(method, [...names]);
   const hint = similar === undefined ? '' : `; did you mean ${similar}?`;
-  const service = method.slice(0, method.lastIndexOf('.') + 1);
-  const isServiceThere = [...names].some((name) => name.startsWith(service) && !name.includes('.', service.length));
+  const isServiceThere = [...names].some((name) => isSameService(name, method));
   return RpcError.of(isServiceThere ? 'METHOD_UNKNOWN' : 'NO_WORKER', `no worker serves ${method}${hint}${cause}`);
+}
+
+/** Whether two full method names belong to one service. */
+export function isSameService(name: string, other: string): boolean {
+  const service = other.slice(0, other.lastIndexOf('.') + 1);
+  return name.startsWith(service) && !name.includes('.', service.length);
 }
 
 /** Returns the end of an error message that names the reason of an unready worker. Empty if all are ready. */

@@ -7,6 +7,7 @@ import {
   captureMessage,
   capturingChain,
 } from '../../rpc/index.js';
+import { isSameService, noWorker } from '../balancing/no-worker.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import type { CallEnvironment } from './environment.js';
 import { recordFailure, recordSuccess } from './outcomes.js';
@@ -17,19 +18,23 @@ export type WorkerResult<T = unknown> =
   | { readonly worker: NodeId; readonly ok: false; readonly error: RpcError };
 
 /**
- * Calls every candidate once, unless it is draining, or has lapsed and does not respond. Resolves when all calls have
- * ended, and never rejects. The results are sorted by worker id.
+ * Calls every matching worker of the method's service once, unless it has lapsed and does not respond. Resolves when all
+ * calls have ended. The results are sorted by worker id.
+ *
+ * @throws RpcError `NO_WORKER` if there is no result although there is no filter
  */
 export async function broadcast(
   env: CallEnvironment,
   caller: CallerLifetime,
-  candidates: readonly RemoteWorker[],
   request: ClientRequest<ClusterCallOptions>,
   interceptors: readonly ClientInterceptor<ClusterCallOptions>[],
 ): Promise<WorkerResult[]> {
   const shared = interceptors.length > 0 ? request : encodedOnce(request);
-  const workers = candidates
-    .filter(({ record }) => record.state === 'active')
+  const route = env.router.route(request.method.name, request.options.filter);
+  const workers = env.router.known
+    .filter(
+      ({ record }) => route.filter(record.tags) && record.methods.some(({ name }) => isSameService(name, route.method)),
+    )
     .sort((a, b) => (a.record.id < b.record.id ? -1 : 1));
   const results = await Promise.all(
     workers.map(async (worker): Promise<WorkerResult | undefined> => {
@@ -43,7 +48,9 @@ export async function broadcast(
       }
     }),
   );
-  return results.filter((result) => result !== undefined);
+  const found = results.filter((result) => result !== undefined);
+  if (found.length === 0 && route.filterText === undefined) throw noWorker(route, env.router.known);
+  return found;
 }
 
 /**

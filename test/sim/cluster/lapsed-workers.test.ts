@@ -121,6 +121,13 @@ describe('a worker whose lease has expired', () => {
     }
   });
 
+  it('fails a broadcast if it is dead, and was the last worker of its service', async () => {
+    const { cluster, client, workers, lapse, failure } = await start(1);
+    cluster.crash(workers[0]!);
+    await lapse(...workers);
+    expect((await failure(client.callAllWorkers('work.write', undefined))).error.reason).to.equal('NO_WORKER');
+  });
+
   it('gets no call if it is dead, so that calls fail as not executed', async () => {
     const { cluster, client, calls, workers, lapse, failure } = await start(1);
     cluster.crash(workers[0]!);

@@ -378,7 +378,7 @@ describe('a call of a method that no worker serves', () => {
   it('is rejected by callAllWorkers too', async () => {
     const { client } = new FakeCluster({ workers: 2 });
     expect((await errorOf(client.callAllWorkers('kv.gat', {}))).reason).to.equal('METHOD_UNKNOWN');
-    expect(await client.callAllWorkers('shop.buy', {})).to.deep.equal([]);
+    expect((await errorOf(client.callAllWorkers('shop.buy', {}))).reason).to.equal('NO_WORKER');
   });
 });
 

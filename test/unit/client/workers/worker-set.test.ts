@@ -499,17 +499,19 @@ describe('callWorker and callAllWorkers', () => {
     expect((await errorOf(cluster.client.callAllWorkers('kv.watch', {}))).reason).to.equal('KIND_MISMATCH');
   });
 
-  it('return a value or an error for every worker that matches', async () => {
+  it('return a value or an error for every worker of the service that matches', async () => {
     const cluster = new FakeCluster({ workers: 4 });
     cluster.add('w3', { state: 'draining' });
+    cluster.add('w5', { methods: [{ name: 'kv.old', kind: 'unary', idempotent: false }] });
+    cluster.add('w6', { methods: [{ name: 'kv.admin.get', kind: 'unary', idempotent: false }] });
     const results = cluster.client.callAllWorkers('kv.get', {}, 'name != w4');
     cluster.channel('w2').answer('two');
     cluster.channel('w1').fail('HANDLER_FAILED');
-    const [first, second, ...others] = await results;
-    expect(first).to.include({ worker: 'w1', ok: false });
-    expect(second).to.deep.equal({ worker: 'w2', ok: true, value: 'two' });
-    expect(others).to.deep.equal([]);
+    cluster.channel('w3').fail('DRAINING');
+    cluster.channel('w5').fail('METHOD_UNKNOWN');
+    const outcomes = (await results).map((each) => `${each.worker} ${each.ok ? each.value : each.error.reason}`);
+    expect(outcomes).to.deep.equal(['w1 HANDLER_FAILED', 'w2 two', 'w3 DRAINING', 'w5 METHOD_UNKNOWN']);
     expect(await cluster.client.callAllWorkers('kv.get', {}, 'name=nobody')).to.deep.equal([]);
-    expect(cluster.outstanding()).to.deep.equal([0, 0, 0, 0]);
+    expect(cluster.outstanding()).to.deep.equal([0, 0, 0, 0, 0, 0]);
   });
 });
