@@ -21,11 +21,13 @@ export interface NodeClientOptions {
 }
 
 /**
- * The client of a node that serves calls. It starts watching the registry on first use, so nodes that only serve put no
- * extra load on the directors.
+ * The client of a node that serves calls. It watches the registry from its first use or from {@link prepare}, so nodes that
+ * only serve put no extra load on the directors.
  */
 export class NodeClient implements ClientOfNode {
   isReady = false;
+  /** Resolves when {@link prepare} has the list of workers, or has waited for it in vain. */
+  prepared: Promise<unknown> | undefined;
   private readonly options: NodeClientOptions;
   private opened: ClusterClient | undefined;
   private beginning: Promise<void> | undefined;
@@ -50,6 +52,12 @@ export class NodeClient implements ClientOfNode {
       this.isReady = this.opened === client;
     }
     return client;
+  }
+
+  /** Starts watching the registry before any call needs it, because no director may be reachable then. */
+  prepare(): void {
+    // The watcher keeps trying after this error.
+    this.prepared ??= this.ready().catch(() => undefined);
   }
 
   /** The client for the handler of a call. */

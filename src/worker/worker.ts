@@ -206,7 +206,7 @@ export class Worker implements AsyncDisposable {
       probes.worker = worker;
       if (checked.registerTimeoutMs > 0) {
         await worker.firstRegistration(checked.registerTimeoutMs);
-        await worker.attachments.ready();
+        await Promise.all([worker.attachments.ready(), worker.nodeClient.prepared]);
       }
       if (checked.signalDrain !== undefined) worker.handleSignals(checked.signalDrain);
       return worker;
@@ -273,8 +273,6 @@ export class Worker implements AsyncDisposable {
    * Returns a cluster client that uses the worker's certificate and sockets, and is closed with the worker. Handlers
    * use `context.client` instead, whose calls end with the handler's call. Workers need permissions to call other
    * services and to use the metadata (`flotilla access set`).
-   *
-   * It shares its list of workers with `context.client`. Call it at startup, or the first nested call needs a director.
    *
    * @throws RpcError `CONNECT_FAILED` when no director answers within 10 s
    */
@@ -411,6 +409,9 @@ export class Worker implements AsyncDisposable {
   private begin(): void {
     const { endpoint, bulkEndpoint } = this.runtime;
     this.access.onChange(() => this.causes.set(this.access, this.access.expired));
+    this.access.onChange(() => {
+      if (this.access.may(this.runtime.identity, 'call') === true) this.nodeClient.prepare();
+    });
     this.causes.onChange(() => this.applyReadiness());
     this.applyReadiness();
     endpoint.listen((connection) => this.server.accept(connection));
