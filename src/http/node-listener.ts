@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import type { IncomingMessage, ServerOptions, ServerResponse } from 'node:http';
 import type { Http2ServerRequest, Http2ServerResponse } from 'node:http2';
-import type { Writable } from 'node:stream';
+import type { Readable, Writable } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { RpcError } from '../base/index.js';
 import { setTimeout } from '../system/index.js';
@@ -30,6 +30,9 @@ export function toNodeListener(
       .catch((error: Error) => response.destroy(error));
   };
   return (request, response) => {
+    // With a middleware's `data` listener, the body would flow away while `authenticate` runs. After `pause()`, that of HTTP/2
+    // would never arrive.
+    if (request.readableFlowing === true) (request as Readable).on('readable', () => undefined);
     // A pipelined response gets no `close` event while it waits for the socket, so its call could not be cancelled.
     if (response.socket === null) (response as Writable).once('socket', () => serve(request, response));
     else serve(request, response);

@@ -83,11 +83,13 @@ export async function readInput(exchange: HttpExchange, format: Format): Promise
     if (format === 'query') return queryInput(new URL(exchange.request.url), 'message', settings);
     if (format === 'json') {
       const chunks: Uint8Array[] = [];
-      for await (const chunk of readUpToLimit(exchange, settings.messageBytesMax, 'message')) chunks.push(chunk);
+      for await (const chunk of readBody(exchange, settings.messageBytesMax, 'message')) chunks.push(chunk);
       return parseRequestJson(decodeText(Buffer.concat(chunks)) || '{}');
     }
     const messages: unknown[] = [];
-    for await (const message of decodeEnvelopes(wholeEnvelopes(exchange.body(), settings))) {
+    for await (const message of decodeEnvelopes(
+      wholeEnvelopes(readBody(exchange, Number.POSITIVE_INFINITY, 'message'), settings),
+    )) {
       if (messages.push(message) > 1) break;
     }
     // Connect and gRPC report a wrong number of messages as unimplemented.
@@ -101,7 +103,7 @@ export async function readInput(exchange: HttpExchange, format: Format): Promise
 /** The inputs of a client stream. The body is read only as fast as the worker consumes them. */
 export async function* readInputs(exchange: HttpExchange, format: Format): AsyncGenerator<unknown> {
   const { settings } = exchange;
-  const chunks = readUpToLimit(exchange, settings.uploadBytesMax, 'upload');
+  const chunks = readBody(exchange, settings.uploadBytesMax, 'upload');
   try {
     if (format === 'connect') yield* decodeEnvelopes(uploadEnvelopes(exchange, chunks));
     else if (format === 'lines') yield* lines(chunks, settings);
@@ -125,14 +127,18 @@ export function queryInput({ search, searchParams }: URL, parameter: string, set
   }
 }
 
-async function* readUpToLimit(exchange: HttpExchange, bytesMax: number, what: Limited): AsyncGenerator<Uint8Array> {
-  checkSize(Number(exchange.request.headers.get('content-length')), bytesMax, what);
+/** Middleware may have read the body or cut it, and what is left must not pass for the whole. */
+async function* readBody(exchange: HttpExchange, bytesMax: number, what: Limited): AsyncGenerator<Uint8Array> {
+  if (exchange.request.bodyUsed) throw new TypeError('middleware or authenticate has read its body');
+  const declaredBytes = Number(exchange.request.headers.get('content-length'));
+  checkSize(declaredBytes, bytesMax, what);
   let bytes = 0;
   for await (const chunk of exchange.body()) {
     bytes += chunk.length;
     checkSize(bytes, bytesMax, what);
     yield chunk;
   }
+  if (bytes < declaredBytes) throw new TypeError(`middleware has left ${bytes} of its ${declaredBytes} bytes`);
 }
 
 /** @param limited the body up to `uploadBytesMax`, which a byte stream may exceed by its encoding */
@@ -141,7 +147,7 @@ function uploadEnvelopes(exchange: HttpExchange, limited: AsyncIterable<Uint8Arr
   const sizeBytes = byteStreamSize(request);
   if (sizeBytes === undefined) return wholeEnvelopes(limited, settings);
   checkSize(sizeBytes, settings.uploadBytesMax, 'upload');
-  return byteStreamEnvelopes(splitChunks(exchange.body()), sizeBytes, settings);
+  return byteStreamEnvelopes(splitChunks(readBody(exchange, Number.POSITIVE_INFINITY, 'upload')), sizeBytes, settings);
 }
 
 function wholeEnvelopes(chunks: AsyncIterable<Uint8Array>, settings: GatewaySettings): AsyncIterable<ConnectEnvelope> {
