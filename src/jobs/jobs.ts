@@ -162,7 +162,7 @@ function jobMethod(ref: MethodRef, { directors, conflicts }: SharedByMethods): J
     const stamp = conflicts.has(job) ? null : undefined;
     return new JobHandle(job, names.isRenamed ? names.searching : directors, stamp);
   };
-  const submit = async (items: readonly JobItem<unknown>[], options: SubmitOptions | undefined): Promise<Job[]> => {
+  const submit = async (items: Iterable<JobItem<unknown>>, options: SubmitOptions | undefined): Promise<Job[]> => {
     if (definition.kind !== 'unary' && definition.kind !== 'serverStream') {
       throw RpcError.of('KIND_MISMATCH', `${method} takes a stream of messages, which a job cannot store`);
     }
@@ -175,12 +175,14 @@ function jobMethod(ref: MethodRef, { directors, conflicts }: SharedByMethods): J
       ...defaults
     } = readOptions('submit', options);
     const headers = withPropagatedHeaders(parent, explicit);
-    const all = items.map(({ input, ...own }) =>
-      submissionOf(ref, input, Object.assign({}, defaults, readOptions('job', own)), parent),
-    );
-    const transaction = given && encodeRequest({ command: txnCommandOf(given), origin: 'user', session: undefined });
     // A generated id cannot be a duplicate.
-    const hasIds = defaults.id !== undefined || items.some(({ id }) => id !== undefined);
+    let hasIds = defaults.id !== undefined;
+    // A generator may change an input after it has yielded it, so each one is encoded before the next is read.
+    const all = Array.from(items, ({ input, ...own }) => {
+      hasIds ||= own.id !== undefined;
+      return submissionOf(ref, input, Object.assign({}, defaults, readOptions('job', own)), parent);
+    });
+    const transaction = given && encodeRequest({ command: txnCommandOf(given), origin: 'user', session: undefined });
     const requestId = hasIds ? randomInt(2 ** 32) : undefined;
     const request = {
       method,
@@ -209,7 +211,7 @@ function jobMethod(ref: MethodRef, { directors, conflicts }: SharedByMethods): J
   return Object.assign(one, {
     get,
     all: async (items: Iterable<JobItem<unknown>>, options?: SubmitOptions) =>
-      await submit(listOf(items, options), options),
+      await submit(checked(items, options), options),
     list: async (options?: JobListOptions) => await directors.list({ method, ...readOptions('list', options) }),
     cancelAll: async (selection: JobSelection) =>
       await changeJobs(directors, method, 'cancel', readSelection(selection)),
@@ -221,19 +223,17 @@ function jobMethod(ref: MethodRef, { directors, conflicts }: SharedByMethods): J
 }
 
 /** Checks the arguments of `all`. */
-function listOf(items: Iterable<JobItem<unknown>>, options: SubmitOptions | undefined): JobItem<unknown>[] {
-  const list = typeof items?.[Symbol.iterator] === 'function' ? [...items] : undefined;
-  if (
-    !list?.every((item) => isRecord(item) && 'input' in item) ||
-    list.length > LIMITS.jobsPerRequestMax ||
-    options?.id !== undefined
-  ) {
-    throw operationError(
-      'INPUT_INVALID',
-      `all() takes up to ${LIMITS.jobsPerRequestMax} items such as { input, id }, and no common id`,
-    );
+function* checked(items: Iterable<JobItem<unknown>>, options: SubmitOptions | undefined): Generator<JobItem<unknown>> {
+  const usage = `all() takes up to ${LIMITS.jobsPerRequestMax} items such as { input, id }, and no common id`;
+  const isIterable = typeof items?.[Symbol.iterator] === 'function';
+  if (!isIterable || options?.id !== undefined) throw operationError('INPUT_INVALID', usage);
+  let count = 0;
+  for (const item of items) {
+    count += 1;
+    const isItem = isRecord(item) && 'input' in item;
+    if (!isItem || count > LIMITS.jobsPerRequestMax) throw operationError('INPUT_INVALID', usage);
+    yield item;
   }
-  return list;
 }
 
 /** `undefined` in a direct call. */

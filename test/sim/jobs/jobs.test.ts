@@ -29,6 +29,15 @@ describe('a durable job', () => {
     );
   });
 
+  it('has the input that a generator has yielded to all(), even if it then changes that object', async () => {
+    const { work, run } = await jobCluster();
+    function* items() {
+      for (const input = { ms: 1 }; input.ms <= 2; input.ms++) yield { input };
+    }
+    const submitted = await run(work.once.all(items()));
+    expect(await run(Promise.all(submitted.map((job) => job.input())))).to.deep.equal([{ ms: 1 }, { ms: 2 }]);
+  });
+
   it('has a version 7 UUID by default, which begins with the time', async () => {
     const { work, run } = await jobCluster();
     const beforeMs = Date.now();
