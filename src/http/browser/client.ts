@@ -4,7 +4,7 @@ import { linkSignals } from '../../base/linked-signals.js';
 import type { AnyMethod, Methods, RequestAndMessages, Service, ServiceClient } from '../../rpc/index.js';
 import { chunksOf, END_STREAM, ENVELOPES_TYPE, encodeEnvelope, KEEP_ALIVE, readEnvelopes } from './envelope.js';
 import { type ErrorJson, errorFromJson, GatewayError, isTransient } from './gateway-error.js';
-import { type Inputs, openInputs } from './inputs.js';
+import { copyOf, type Inputs, openInputs } from './inputs.js';
 import { parseMessage, stringifyMessage } from './json-form.js';
 
 export interface BrowserCallOptions {
@@ -46,8 +46,10 @@ function serviceClient<M extends Methods>(
 ): ServiceClient<M, BrowserCallOptions> {
   const methods = Object.entries(service.methods).map(([name, method]) => {
     const { kind, resume } = method;
-    const start = (input: unknown, options?: BrowserCallOptions): AsyncIterable<unknown> => {
-      const headers = { ...shared.headers, ...options?.headers };
+    const start = (given: unknown, options?: BrowserCallOptions): AsyncIterable<unknown> => {
+      // A server stream begins only when it is read.
+      const input = kind === 'serverStream' ? copyOf(given) : given;
+      const headers = Object.fromEntries([shared.headers, options?.headers].flatMap(headerEntries));
       const all = { ...shared, ...options, headers };
       return interruptible(async function* (left) {
         const { signal, unlink } = linkSignals(all.signal ?? undefined, left);
@@ -66,6 +68,12 @@ function serviceClient<M extends Methods>(
     return [name, kind === 'unary' || kind === 'clientStream' ? single : start];
   });
   return Object.fromEntries(methods);
+}
+
+/** `fetch` would join the values of two names that differ in case. A JavaScript program may pass a `Headers` object. */
+function headerEntries(headers: BrowserCallOptions['headers']): (readonly [string, string])[] {
+  const entries = headers instanceof Headers ? [...headers] : Object.entries(headers ?? {});
+  return entries.map(([name, value]) => [name.toLowerCase(), value]);
 }
 
 /** Calls a stream with `resume`, and again after each transient error. */
@@ -148,7 +156,6 @@ async function* call(
     if (kind === 'unary') yield parseMessage(await response.text());
     else yield* repliesOf(response, silenceMs, controller);
   } catch (cause) {
-    inputs?.onFailure();
     if (cause instanceof GatewayError) throw cause;
     if (signal?.aborted) throw localError(CANCELLED, `${path} was cancelled`, isSent, cause);
     if (controller.signal.aborted && controller.signal.reason !== SILENCE)

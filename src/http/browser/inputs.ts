@@ -1,3 +1,5 @@
+import { fromJsonForm, toJsonForm } from './json-form.js';
+
 /** The messages of a client stream, which its call owns. */
 export interface Inputs {
   /** Whether the source is a stream of bytes, such as a file, which chooses the sizes of its chunks itself. */
@@ -5,8 +7,6 @@ export interface Inputs {
   next(): Promise<Step>;
   /** Releases the source, also during a pending `next()`. */
   close(): Promise<void>;
-  /** Call it when the call has failed. */
-  onFailure(): void;
 }
 
 interface Step {
@@ -26,9 +26,10 @@ interface Source extends Iterable<unknown>, Partial<AsyncIterable<unknown>> {
   destroy?(): void;
 }
 
-/** @throws TypeError if `input` is not iterable, is a locked stream, or was used up by a failed call */
+/** @throws TypeError if `input` is not iterable, is a locked stream, or was used up by an earlier call */
 export function openInputs(input: unknown): Inputs {
-  const source = Object(input) as Source;
+  if (typeof input === 'string') throw new TypeError('a string is one message: pass it in an array');
+  const source = Object(Array.isArray(input) ? input.map(copyOf) : input) as Source;
   if (spent.has(source)) throw new TypeError('an earlier call has read this input: create a new one for each call');
   const isByteStream = hasByteReader(source) || source.readableObjectMode === false;
   const { next, close } = openSource(source);
@@ -40,12 +41,22 @@ export function openInputs(input: unknown): Inputs {
       isEmpty ??= step.done === true;
       return step;
     },
-    close,
-    onFailure() {
+    close() {
       const isUntouched = isEmpty === undefined && 'next' in source && !('return' in source);
       if (!isEmpty && !isUntouched && isOneShot(source)) spent.add(source);
+      return close();
     },
   };
+}
+
+/** Copies a message that is encoded later, because the caller may change it meanwhile. Bytes are too costly to copy this way. */
+export function copyOf(message: unknown): unknown {
+  try {
+    return ArrayBuffer.isView(message) ? message : fromJsonForm(toJsonForm(message));
+  } catch {
+    // It is a promise, or its call fails with the same error.
+    return message;
+  }
 }
 
 /** No property tells a web stream of bytes from one of messages, but only the former has this kind of reader. */
