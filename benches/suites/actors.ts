@@ -22,7 +22,7 @@ export const actorsSuite: Suite = {
     { case: 'kill', system: 'flotilla', metric: 'answerMs', atMost: 6_000 },
   ],
   describe: ({ rounds, seconds }) =>
-    `calls: 256 concurrent calls to 1,000 actors on 1 worker, ${rounds} rounds of ${seconds} s; idle: 100,000 actors; kill: a call made at the SIGKILL of the owner, lease 5 s; 1 director in memory`,
+    `calls: 256 concurrent calls to 1,000 actors, or to 1 with a larger state (4 calls if they are slow), on 1 worker, ${rounds} rounds of ${seconds} s; idle: 100,000 actors; kill: a call made at the SIGKILL of the owner, lease 5 s; 1 director in memory`,
   run: async (options, progress) => {
     const cluster = new BenchCluster();
     const rows: Row[] = [];
@@ -42,6 +42,9 @@ export const actorsSuite: Suite = {
     return rows;
   },
 };
+
+/** One actor runs these calls one at a time, so a long backlog would outlast the measurement. */
+const SLOW_SINGLE_ACTORS = ['map', 'save1k', 'read100k', 'save100k'];
 
 class BenchCluster {
   readonly children: Child[] = [];
@@ -83,13 +86,14 @@ async function measureCalls({ client, worker }: BenchCluster, options: BenchOpti
     system,
     rounds: [] as Figure[][],
   }));
-  const load = { concurrency: 256, warmupMs: options.warmupSeconds * 1_000, measureMs: options.seconds * 1_000 };
+  const load = { warmupMs: options.warmupSeconds * 1_000, measureMs: options.seconds * 1_000 };
   await client.request('activate', { prefix: 'active', count: 1_000 });
   const measured = systems.map(({ rounds }) => rounds);
   for (let round = 1; needsRound(round, options, measured); round += 1) {
     for (const { system, rounds } of systems) {
       let before = Promise.resolve(0);
-      const result = await client.request<LoadResult>('load', { system, ...load }, () => {
+      const concurrency = SLOW_SINGLE_ACTORS.includes(system) ? 4 : 256;
+      const result = await client.request<LoadResult>('load', { system, concurrency, ...load }, () => {
         before = worker.request<number>('cpuUs');
       });
       rounds.push(figuresOf(result, (await worker.request<number>('cpuUs')) - (await before), 'calls/s'));
