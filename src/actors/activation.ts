@@ -6,28 +6,28 @@ import {
   FlotillaError,
   isPermanentRejection,
   type LoggedFailure,
+  messageOf,
   newFailureId,
   RpcError,
 } from '../base/index.js';
 import type { ChainedContext } from '../client/index.js';
-import { asRejection, type CallContext, isThenable, jobCallOf, queueTimerOf } from '../rpc/index.js';
+import { asRejection, type CallContext, copyInput, isThenable, jobCallOf, queueTimerOf } from '../rpc/index.js';
 import type { WorkerHost } from '../worker/index.js';
-import { ActorHandle } from './actor-handle.js';
+import { ActorHandle, type CopyObserver, type NextState } from './actor-handle.js';
 import type { ActorMethod, ActorSettings } from './api.js';
 import { chainOf, type MailboxCall, type Mailboxes, type NewCall } from './mailboxes.js';
 import type { ShardNeed } from './owners.js';
-import { ActorState, copyOf, type NextState, type StateWarnings } from './state/index.js';
+import { Snapshot } from './state/index.js';
 import { type ActorStore, decodeState, encodeState } from './store.js';
 import type { HoldingStream, StreamDurations } from './stream-durations.js';
 
 /** What the activations of one actor type on one worker share. */
-export interface ActivationHost {
+export interface ActivationHost extends CopyObserver {
   readonly settings: ActorSettings;
   readonly worker: WorkerHost;
   /** The activations that wait for their state or for a handler, and since when. */
   readonly busy: Map<Activation, number>;
   readonly mailboxes: Mailboxes;
-  readonly warnings: StateWarnings;
   readonly deadlocks: { arm(): void };
   readonly streamDurations: StreamDurations;
   /** The number of calls so far. */
@@ -68,7 +68,8 @@ export class Activation {
   readonly shard: ActivationShard;
   /** The fingerprint of the certificate whose call activated it. */
   readonly activatedBy: string;
-  readonly memory: ActorState;
+  /** What the last save or successful call has left. */
+  state: Snapshot = NOT_LOADED;
   /** Exists until the state is loaded. */
   loading: MailboxCall['answer'] | undefined = undefined;
   subscribers: Set<StateSubscriber> | undefined = undefined;
@@ -76,16 +77,14 @@ export class Activation {
   usedAt = 0;
   /** Why the actor was deactivated. */
   endedBecause: string | undefined = undefined;
-  /** What handlers get. It is replaced when a call fails that may have left work running. */
-  handle: ActorHandle = new ActorHandle(this);
+  /** The handle of the running handler, which alone may save. */
+  private handle: ActorHandle | undefined = undefined;
   private isBusy = false;
   /** The number of the running call; 0 without one. */
   private turn = 0;
   private running: MailboxCall['answer'] | undefined = undefined;
   /** Whether the last save of the running call has not succeeded. */
   private isUnsaved = false;
-  /** Whether a failure of the running call must stop its remaining work from saving. */
-  private revokesOnFailure = false;
   private failedSave: LoggedFailure | undefined;
   private saving: Promise<void> | undefined = undefined;
 
@@ -93,7 +92,6 @@ export class Activation {
     this.activatedBy = activatedBy;
     this.shard = shard;
     this.key = key;
-    this.memory = new ActorState(shard.host, key);
   }
 
   get fencingToken(): number {
@@ -123,7 +121,7 @@ export class Activation {
     this.readState().then(
       (state) => {
         if (this.endedBecause !== undefined) return;
-        this.memory.value = state;
+        this.state = state;
         this.loading = undefined;
         loading.resolve(undefined);
         this.runNext();
@@ -135,23 +133,45 @@ export class Activation {
   /** Runs a call immediately, or queues it. A synchronous handler that does not save allocates no promise. */
   call(method: ActorMethod, input: unknown, context: ChainedContext): unknown {
     if (this.isBusy) return this.enqueue({ method, input, context, answer: deferred() });
-    const output = this.begin(method, input, context);
+    const handle = new ActorHandle(this, method);
+    const output = this.begin(handle, method, input, context);
     if (this.saving === undefined && !isThenable(output)) {
       this.endTurn(context);
-      this.memory.end(false);
+      this.state = ActorHandle.close(handle, true);
       return output;
     }
     const answer = deferred<unknown>();
-    void this.finish(answer, output, context);
+    void this.finish(handle, answer, output, context);
     return answer.promise;
   }
 
-  save(state: unknown): Promise<void> {
-    return this.beginSave(() => this.memory.prepare(state, encodeState(state, this.shard.host.settings.version)));
+  save(handle: ActorHandle, prepare: () => NextState): Promise<void> {
+    if (this.endedBecause === undefined && (this.handle !== handle || this.saving !== undefined)) {
+      const rule =
+        this.handle === handle ? 'must await each save before the next' : 'cannot save for a call that has ended';
+      return Promise.reject(clusterError('FAILED_PRECONDITION', `${this.title} ${rule}`));
+    }
+    const saving = this.write(prepare);
+    this.saving = saving;
+    const onEnd = (): void => {
+      this.saving = undefined;
+    };
+    saving.then(onEnd, onEnd);
+    return saving;
   }
 
-  clear(): Promise<void> {
-    return this.beginSave(() => ({ value: this.memory.createInitial(), stored: undefined }));
+  encode(state: unknown): Uint8Array {
+    return encodeState(state, this.shard.host.settings.version);
+  }
+
+  /** The state of an actor that has none stored. @throws FlotillaError `OPTION_INVALID` if no message can hold it */
+  initialState(): Snapshot {
+    const state = this.shard.host.settings.state(this.key);
+    try {
+      return new Snapshot(state);
+    } catch (cause) {
+      throw new FlotillaError('OPTION_INVALID', `option state: ${messageOf(cause)}`, { cause });
+    }
   }
 
   /** Fails the calls that have not started. By default their clients retry them. */
@@ -168,7 +188,6 @@ export class Activation {
     if (this.endedBecause !== undefined) return;
     this.endedBecause = why;
     this.shard.forget(this);
-    this.memory.release();
     this.running?.reject(this.lost());
     this.loading?.reject(rejection ?? this.moved(why));
     this.rejectWaiting(why, rejection);
@@ -207,23 +226,20 @@ export class Activation {
     return call.answer.promise;
   }
 
-  private begin(method: ActorMethod, input: unknown, context: ChainedContext): unknown {
+  private begin(handle: ActorHandle, method: ActorMethod, input: unknown, context: ChainedContext): unknown {
     const { host } = this.shard;
     host.turns += 1;
     this.turn = host.turns;
     this.usedAt = host.sweeps;
     this.isUnsaved = false;
-    this.revokesOnFailure = this.memory.isIsolated && method.changes !== 'kept';
-    this.memory.begin(method);
+    this.handle = handle;
     context.holder = this;
     jobCallOf(context)?.onStart();
     queueTimerOf(context)?.start();
     try {
-      const { handler, changes } = method;
-      const output = handler(this.handle, input, context);
-      if (!isThenable(output)) return replyOf(output);
-      this.revokesOnFailure ||= changes !== 'kept';
-      return output;
+      const { handler } = method;
+      const output = handler(handle, input, context);
+      return isThenable(output) ? output : replyOf(output);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -232,10 +248,16 @@ export class Activation {
   /** The actor does not wait for calls that are made later through `context.client`, so they cannot form a cycle. */
   private endTurn(context: ChainedContext): void {
     this.turn = 0;
+    this.handle = undefined;
     context.holder = undefined;
   }
 
-  private async finish(answer: MailboxCall['answer'], output: unknown, context: ChainedContext): Promise<void> {
+  private async finish(
+    handle: ActorHandle,
+    answer: MailboxCall['answer'],
+    output: unknown,
+    context: ChainedContext,
+  ): Promise<void> {
     this.running = answer;
     this.setBusy();
     let hasFailed = false;
@@ -254,10 +276,11 @@ export class Activation {
       [hasFailed, outcome] = [true, error];
     }
     if (!this.confirmOwnership()) [hasFailed, outcome] = [true, this.lost()];
-    if (hasFailed && this.revokesOnFailure && ActorHandle.isReplaceable(this.handle)) {
-      this.handle = new ActorHandle(this);
+    try {
+      this.state = ActorHandle.close(handle, !hasFailed && !this.isUnsaved);
+    } catch (error) {
+      [hasFailed, outcome] = [true, error];
     }
-    this.memory.end(hasFailed || this.isUnsaved);
     this.running = undefined;
     if (hasFailed) answer.reject(afterHandler(outcome));
     else answer.resolve(outcome);
@@ -286,7 +309,8 @@ export class Activation {
   }
 
   private runQueued({ method, input, context, answer }: MailboxCall): void {
-    void this.finish(answer, this.begin(method, input, context), context);
+    const handle = new ActorHandle(this, method);
+    void this.finish(handle, answer, this.begin(handle, method, input, context), context);
   }
 
   private setBusy(): void {
@@ -304,12 +328,12 @@ export class Activation {
     this.shard.countBusy(-1);
   }
 
-  private async readState(): Promise<unknown> {
+  private async readState(): Promise<Snapshot> {
     const { store, token, host } = this.shard;
     const stored = await store.load(this.key, token);
-    if (stored === undefined || stored === null) return this.memory.createInitial();
+    if (stored === undefined || stored === null) return this.initialState();
     const { version, state } = decodeState(stored);
-    return version === host.settings.version ? state : await this.migrate(state, version);
+    return new Snapshot(version === host.settings.version ? state : await this.migrate(state, version));
   }
 
   private async migrate(state: unknown, storedVersion: number): Promise<unknown> {
@@ -356,20 +380,6 @@ export class Activation {
     return { failureId, failedNode: id };
   }
 
-  private beginSave(prepare: () => NextState): Promise<void> {
-    if (this.endedBecause === undefined && (this.turn === 0 || this.saving !== undefined)) {
-      const rule = this.turn === 0 ? 'can save only while it runs a call' : 'must await each save before the next';
-      return Promise.reject(clusterError('FAILED_PRECONDITION', `${this.title} ${rule}`));
-    }
-    const saving = this.write(prepare);
-    this.saving = saving;
-    const onEnd = (): void => {
-      this.saving = undefined;
-    };
-    saving.then(onEnd, onEnd);
-    return saving;
-  }
-
   private async write(prepare: () => NextState): Promise<void> {
     const { store, token } = this.shard;
     if (this.endedBecause !== undefined) throw this.lost();
@@ -386,14 +396,15 @@ export class Activation {
     }
     if (this.endedBecause !== undefined) throw this.lost();
     this.isUnsaved = false;
-    this.memory.onSaved(next);
+    this.state = next.snapshot;
+    next.onSaved();
     for (const subscriber of this.subscribers ?? []) subscriber.notify();
   }
 }
 
-/** A copy, because the next call may change the state while an interceptor or an output schema still holds the reply. */
-function replyOf(output: unknown): unknown {
-  return copyOf(output);
+/** A copy, because an interceptor may change the reply, and the parts of the state in it are read-only by then. */
+export function replyOf(output: unknown): unknown {
+  return copyInput('unary', output);
 }
 
 /** The error of a save or nested call may report that nothing was executed, but the handler may have saved earlier. */
@@ -402,3 +413,4 @@ function afterHandler(error: unknown): unknown {
 }
 
 const SLICE_MS = 5;
+const NOT_LOADED = new Snapshot(undefined);

@@ -26,7 +26,6 @@ import { Mailboxes } from './mailboxes.js';
 import { meets } from './owners.js';
 import { HANDOVER_MS, isOwnWork, type ShardHost } from './shard.js';
 import { ShardMembership } from './shard-membership.js';
-import { StateWarnings } from './state/index.js';
 import { StreamDurations } from './stream-durations.js';
 import { subscribe } from './subscription.js';
 
@@ -38,7 +37,6 @@ export class ActorHost implements Attachment, ShardHost {
   readonly settings: ActorSettings;
   readonly busy = new Map<Activation, number>();
   readonly mailboxes: Mailboxes;
-  readonly warnings: StateWarnings;
   readonly streamDurations = new StreamDurations();
   readonly deadlocks: DeadlockDetector;
   readonly internalService: Implementation;
@@ -59,6 +57,8 @@ export class ActorHost implements Attachment, ShardHost {
   /** Set while a draining worker has a membership only to borrow shards. */
   private borrowing: Promise<void> | undefined;
   private readonly settled = deferred<void>();
+  /** The methods that {@link onCopied} has warned about. */
+  private readonly costlyMethods = new Set<string>();
   private timer: Timer | undefined;
   private sweptAtMs = 0;
 
@@ -66,13 +66,12 @@ export class ActorHost implements Attachment, ShardHost {
     this.worker = worker;
     this.settings = settings;
     this.mailboxes = new Mailboxes(settings.mailboxMax, worker.clock);
-    this.warnings = new StateWarnings(worker.logger, settings.name);
     this.deadlocks = new DeadlockDetector(worker, settings.name, this.mailboxes);
     this.internalService = this.deadlocks.service;
     for (const [name, handler] of Object.entries(handlers)) {
       const isUnary = service.methods[name]?.kind === 'unary';
       const isExempt = isExemptFromShedding(service.methods[name], worker);
-      const method = { name, handler, changes: changesOf(settings, name), isOfStream: !isUnary, isExempt };
+      const method = { name, handler, isReadOnly: settings.readOnly.includes(name), isOfStream: !isUnary, isExempt };
       const holdsShard = service.methods[name]?.resume === undefined;
       this.handlers[name] = isUnary
         ? (message, context) => this.find(message, context).call(method, (message as KeyedInput).input, context)
@@ -112,6 +111,15 @@ export class ActorHost implements Attachment, ShardHost {
   onCallsEnded(): void {
     this.callsEnded.abort();
     this.membership?.stopBorrowing();
+  }
+
+  onCopied({ name }: ActorMethod, objectCount: number): void {
+    if (objectCount < COSTLY_OBJECTS || this.costlyMethods.has(name)) return;
+    this.costlyMethods.add(name);
+    this.worker.logger.warn(
+      { type: this.settings.name, method: name, objects: objectCount },
+      "each call copies a large actor state; list the method in implementActor's readOnly, or keep caches outside the state",
+    );
   }
 
   async close(): Promise<void> {
@@ -292,17 +300,14 @@ export class ActorHost implements Attachment, ShardHost {
   }
 }
 
-function changesOf({ readOnly, keepChanges }: ActorSettings, method: string): ActorMethod['changes'] {
-  if (readOnly.includes(method)) return 'none';
-  return keepChanges.includes(method) ? 'kept' : 'undone';
-}
-
 function badKey({ method }: CallContext): RpcError {
   const form = `{ key, input }, where key is well-formed text of 1 to ${KEY_CHARS_MAX} characters`;
   return RpcError.of('INPUT_INVALID', `${method} belongs to an actor type and takes ${form}`);
 }
 
 const KEY_CHARS_MAX = 512;
+/** A call with a state of this many objects takes several milliseconds. */
+const COSTLY_OBJECTS = 10_000;
 const TICK_MS_MAX = 1_000;
 const RETRY_MS = 100;
 const REJECTED_RETRY_MS = 1_000;

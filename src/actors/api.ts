@@ -3,19 +3,20 @@ import type { CallContext, Handler, InputOf } from '../rpc/index.js';
 import type { ActorMethods } from './definition/index.js';
 import type { ActorStore } from './store.js';
 
-/** An actor, as the handlers of its unary methods see it. */
+/** An actor, as one call of a unary method sees it. */
 export interface Actor<State> {
   readonly key: string;
   /**
-   * The state that was last saved, or the initial one. Unsaved changes in place are undone if the handler throws or its
-   * last save is rejected, unless the method is in `keepChanges`. Otherwise they stay in memory, and are lost with the activation.
+   * The call's own copy of the state. Unsaved changes in place are discarded if the handler throws or its last save is
+   * rejected. Otherwise later calls see them, until the actor is deactivated. After the call, and in a `readOnly` method, this
+   * is the actor's current state, and changing it throws a `TypeError`.
    */
   readonly state: State;
   /** Higher than that of every earlier owner of the key. Pass it to other systems that the actor writes to. */
   readonly fencingToken: number;
   /**
-   * Stores `state`, which may be any value that a message can hold, and then makes it the actor's state. The call is answered
-   * only after that. A class instance keeps its methods until the state is reloaded, or with `toJSON` until the call ends.
+   * Stores `state`, which may be any value that a message can hold, and then makes a copy of it the actor's state. The call is
+   * answered only after that. A class instance becomes plain data, as in a message.
    *
    * @throws RpcError `ACTOR_LOST` when the actor has another owner or the outcome is unknown; the actor is deactivated. After any
    * other error, such as `KV_TOO_LARGE` or `KV_FULL`, nothing has changed.
@@ -32,8 +33,9 @@ export interface Actor<State> {
 /** The read-only part of a {@link StreamingActor}. */
 export interface ActorView<State> {
   readonly key: string;
+  /** The current state, without the unsaved changes of a running call. Changing it throws a `TypeError`. */
   readonly state: State;
-  /** Yields the state now and after each save, until the stream ends. A slow reader skips to the latest state. */
+  /** Yields {@link state} now and after each save, until the stream ends. A slow reader skips to the latest state. */
   changes(): AsyncIterable<State>;
 }
 
@@ -57,7 +59,7 @@ export type ActorHandlers<M extends ActorMethods, State> = {
 };
 
 export interface ActorOptions<M extends ActorMethods, State> {
-  /** Returns the state of an actor that has saved none. */
+  /** Returns the state of an actor that has saved none. The actor gets a copy. */
   readonly state: (key: string) => State;
   readonly handlers: ActorHandlers<M, NoInfer<State>>;
   /**
@@ -68,23 +70,10 @@ export interface ActorOptions<M extends ActorMethods, State> {
   /** Converts state of a lower version when it is loaded. The next save stores the result. */
   migrate?(stored: unknown, fromVersion: number, key: string): NoInfer<State> | Promise<NoInfer<State>>;
   /**
-   * Unary methods that never change the state in place. They skip the checkpoint that undoes a failed call, which takes
-   * time in proportion to the arrays and plain objects that the call reads. Default: none.
+   * Unary methods that never change the state in place. They share one read-only copy of it. Other calls each get their own,
+   * which takes time in proportion to the size of the state. Default: none.
    */
   readonly readOnly?: readonly NoInfer<keyof M & string>[] | undefined;
-  /**
-   * Methods whose changes in place stay in memory when they fail, such as a count of failed logins, or `true` for all. They
-   * take no checkpoint. Default: none.
-   */
-  readonly keepChanges?: boolean | readonly NoInfer<keyof M & string>[] | undefined;
-  /**
-   * When objects of the state are replaced by copies, which earlier references do not reach.
-   *
-   * - `onSave`, the default: the state, at the end of a call that has saved a new object.
-   * - `never`: the state is the very value that was saved, and streams see the changes of running calls.
-   * - `always`: also when a call fails or follows a stream. Saved class instances become plain data.
-   */
-  readonly copyState?: 'never' | 'onSave' | 'always' | undefined;
   /**
    * How long streams without `resume` may delay the move of their actors, before they fail with `ACTOR_LOST`. Set it if such
    * streams are endless. Default: until the drain timeout, and without limit when a worker joins.
@@ -125,8 +114,6 @@ export interface ActorSettings {
   readonly migrate: ActorOptions<ActorMethods, unknown>['migrate'];
   readonly methods: readonly string[];
   readonly readOnly: readonly string[];
-  readonly keepChanges: readonly string[];
-  readonly copyState: 'never' | 'onSave' | 'always';
   readonly streamGraceMs: number;
   /** Whether `leaseMs` is long only to allow for a debugger. */
   readonly isEvictable: boolean;
@@ -141,8 +128,7 @@ export interface ActorSettings {
 export interface ActorMethod {
   readonly name: string;
   readonly handler: ActorHandler;
-  /** What becomes of its changes in place when it fails. A read-only method makes none. */
-  readonly changes: 'undone' | 'kept' | 'none';
+  readonly isReadOnly: boolean;
   readonly isOfStream: boolean;
   /** Whether its calls are exempt from load shedding. */
   readonly isExempt?: boolean;

@@ -58,7 +58,6 @@ function settingsOf(
   }
   rejectUnknownOptions(options, OPTION_NAMES, `actor type ${name}`);
   const { state, store, version = 1, migrate, readOnly = [] } = options;
-  const { keepChanges = false, copyState = 'onSave' } = options;
   if (!Number.isInteger(version) || version < 1 || version > VERSION_MAX) {
     throw invalid(`option version is ${String(version)}; allowed: integers in 1..${VERSION_MAX}`);
   }
@@ -67,16 +66,6 @@ function settingsOf(
   }
   if (!Array.isArray(readOnly) || readOnly.some((method) => methods[method]?.kind !== 'unary')) {
     throw invalid(`option readOnly is ${JSON.stringify(readOnly)}; allowed: a list of its unary methods`);
-  }
-  const names = Object.keys(methods);
-  const keeping = keepChanges === true ? names : keepChanges || [];
-  if (!Array.isArray(keeping) || keeping.some((method) => !names.includes(method))) {
-    throw invalid(
-      `option keepChanges is ${JSON.stringify(keepChanges)}; allowed: true, false or a list of its methods (${names.join(', ')})`,
-    );
-  }
-  if (!COPY_MODES.includes(copyState)) {
-    throw invalid(`option copyState is ${JSON.stringify(copyState)}; allowed: ${COPY_MODES.join(', ')}`);
   }
   if (store !== undefined && (typeof store?.load !== 'function' || typeof store.save !== 'function')) {
     throw invalid('option store needs the methods load and save');
@@ -101,10 +90,8 @@ function settingsOf(
     store,
     version,
     migrate,
-    methods: [...names, ...earlierMethodsOf({ name, methods })],
+    methods: [...Object.keys(methods), ...earlierMethodsOf({ name, methods })],
     readOnly,
-    keepChanges: keeping,
-    copyState,
     streamGraceMs: number('streamGraceMs'),
     isEvictable: breakpointMs !== undefined && options.leaseMs === undefined,
     leaseMs: number('leaseMs', breakpointMs),
@@ -124,18 +111,7 @@ const NUMBERS = {
   mailboxMax: [1_000, 1, 1_000_000],
   actorsMax: [1_000_000, 1, 1_000_000_000],
 } as const;
-const OPTION_NAMES = [
-  'state',
-  'handlers',
-  'store',
-  'version',
-  'migrate',
-  'readOnly',
-  'keepChanges',
-  'copyState',
-  ...Object.keys(NUMBERS),
-];
-const COPY_MODES = ['never', 'onSave', 'always'];
+const OPTION_NAMES = ['state', 'handlers', 'store', 'version', 'migrate', 'readOnly', ...Object.keys(NUMBERS)];
 const VERSION_MAX = 0xffff_ffff;
 /** A worker that may pause this long is configured for a debugger, as by the `development` preset. */
 const BREAKPOINT_MS_MIN = 300_000;

@@ -1,9 +1,8 @@
 import { deferred, offAbort, onAbort, RpcError } from '../base/index.js';
 import { CHAIN_HEADER } from '../client/index.js';
 import { type CallContext, HandlerOutput, type MessageSource, queueTimerOf, throwIfRevoked } from '../rpc/index.js';
-import type { Activation, StateSubscriber } from './activation.js';
-import type { ActorMethod, StreamingActor } from './api.js';
-import { copyOf } from './state/index.js';
+import { type Activation, replyOf, type StateSubscriber } from './activation.js';
+import type { Actor, ActorHandler, ActorMethod, StreamingActor } from './api.js';
 import type { HoldingStream } from './stream-durations.js';
 
 /**
@@ -31,13 +30,8 @@ export async function* subscribe(
   const cancel = (): void => subscription.end(RpcError.from(context.signal.reason));
   let source = undefined as MessageSource | undefined;
   const messages = (async function* (): AsyncGenerator<unknown, void, undefined> {
-    try {
-      source = HandlerOutput.of(context).add(handler(subscription, input, context));
-      yield* source;
-    } catch (error) {
-      actor.memory.endLoan(subscription, method, !context.signal.aborted);
-      throw error;
-    }
+    source = HandlerOutput.of(context).add(handler(subscription, input, context));
+    yield* source;
   })();
   actor.subscribers ??= new Set();
   actor.subscribers.add(subscription);
@@ -52,13 +46,11 @@ export async function* subscribe(
         streamDurations.onCompleted(subscription, worker.clock.nowMs());
         return;
       }
-      // A call may change the live state before the message is encoded.
-      yield subscription.hasReadState ? copyOf(value) : value;
+      yield subscription.hasReadState ? replyOf(value) : value;
     }
   } finally {
     offAbort(context.signal, cancel);
     subscription.end(RpcError.of('CANCELLED_BY_CALLER', 'the stream has ended'));
-    actor.memory.endLoan(subscription, method, false);
     actor.subscribers?.delete(subscription);
     if (actor.subscribers?.size === 0) actor.subscribers = undefined;
     actor.usedAt = actor.shard.host.sweeps;
@@ -102,9 +94,8 @@ class Subscription implements StreamingActor<unknown>, StateSubscriber, HoldingS
   }
 
   get state(): unknown {
-    const isFirstRead = !this.hasReadState;
     this.hasReadState = true;
-    return this.actor.memory.lend(this, this.method, isFirstRead);
+    return this.actor.state.view(this);
   }
 
   async update(change: (state: unknown) => unknown): Promise<unknown> {
@@ -116,21 +107,20 @@ class Subscription implements StreamingActor<unknown>, StateSubscriber, HoldingS
       this.end(RpcError.of('ACTOR_LOST', `${actor.title} is moving to another worker`));
       throw this.error;
     }
-    const handler = async (): Promise<unknown> => {
-      const next = await change(actor.memory.read());
-      await actor.save(next === undefined ? actor.memory.read() : next);
-      return actor.memory.read();
+    const handler = async (handle: Actor<unknown>): Promise<unknown> => {
+      const next = await change(handle.state);
+      await handle.save(next === undefined ? handle.state : next);
+      return handle.state;
     };
-    const { name, changes } = this.method;
-    return await actor.call({ name, handler, changes, isOfStream: true }, undefined, this.context);
+    const method = { name: this.method.name, handler: handler as ActorHandler, isReadOnly: false, isOfStream: true };
+    return await actor.call(method, undefined, this.context);
   }
 
   async *changes(): AsyncGenerator<unknown, void, undefined> {
     this.followsChanges = true;
-    this.actor.memory.refresh();
     while (this.error === undefined) {
       const { promise } = this.changed;
-      yield this.actor.memory.committed();
+      yield this.state;
       await promise;
     }
     throw this.error;

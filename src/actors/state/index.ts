@@ -1,3 +1,3 @@
-export { ActorState, type NextState } from './actor-state.js';
-export { copyOf } from './checkpoint.js';
-export { StateWarnings } from './warnings.js';
+export { Draft } from './draft.js';
+export { rejectChange } from './plain-data.js';
+export { Snapshot } from './snapshot.js';

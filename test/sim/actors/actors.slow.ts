@@ -226,7 +226,7 @@ describe('actors', () => {
     };
     await run(at().run());
     expect(kept?.state).to.equal(5);
-    expect((await failure(kept!.save(6))).message).to.match(/only while it runs a call/);
+    expect((await failure(kept!.save(6))).message).to.match(/cannot save for a call that has ended/);
     script = (cell) => cell.clear();
     await run(at().run());
     expect(await run(client.metadata.count({ prefix: 'flotilla/actors/cell/state/' }))).to.equal(0);

@@ -1,8 +1,8 @@
 import { Activation } from '../../../src/actors/activation.js';
+import { ActorHandle } from '../../../src/actors/actor-handle.js';
 import { DeadlockDetector } from '../../../src/actors/deadlocks.js';
 import { Shard } from '../../../src/actors/shard.js';
 import { ShardMembership } from '../../../src/actors/shard-membership.js';
-import { ActorState } from '../../../src/actors/state/actor-state.js';
 import { Metadata, MetadataLease } from '../../../src/metadata/index.js';
 import { ServerCall } from '../../../src/rpc/server/server-call.js';
 import { type Mutant, replace, replaceGetter } from '../mutation.js';
@@ -63,7 +63,10 @@ export const MUTANTS: readonly ActorMutant[] = [
     name: 'keep the changes of a failed call',
     breaks: /is not linearizable/,
     seeds: every(5, 5),
-    install: () => replace(ActorState.prototype, 'begin', () => undefined),
+    install() {
+      const { close } = ActorHandle;
+      return replace(ActorHandle, 'close', (handle: ActorHandle) => close(handle, true));
+    },
   },
   {
     name: 'ignore the version of their state',

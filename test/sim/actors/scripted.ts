@@ -13,6 +13,7 @@ import { ActorCluster } from './actor-cluster.js';
 
 const METHODS = {
   run: unary<{ script: number }, unknown>(),
+  peek: unary<{ script: number }, unknown>(),
   get: unary<void, unknown>(),
   stream: serverStream<number, unknown>(),
 };
@@ -43,19 +44,22 @@ export class ScriptedCluster<State> extends ActorCluster {
   /** @param extra further methods, which return the state */
   actors(options: ScriptedOptions<State>, ...extra: string[]): Implementation {
     const get = ({ state }: Actor<State>) => state;
+    const run = (actor: Actor<State>, { script }: { script: number }, context: CallContext) =>
+      (this.scripts[script] as Script<State>)(actor, context);
     const each = (value: unknown): object => Object.fromEntries(extra.map((name) => [name, value]));
     return implementActor(defineActor('scripted', { ...METHODS, ...each(unary()) }), {
       ...options,
       handlers: {
         ...each(get),
         get,
-        run: (actor, { script }, context) => (this.scripts[script] as Script<State>)(actor, context),
+        run,
+        peek: run,
         stream: (actor, script, context) => (this.scripts[script] as StreamScript<State>)(actor, context),
       },
     });
   }
 
-  /** The input of `run` for a script. */
+  /** The input of `run` or `peek` for a script. */
   input(script: Script<State>): { script: number } {
     return { script: this.scripts.push(script) - 1 };
   }

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
-import { inspectActor, listActorTypes } from '../../../src/actors/index.js';
+import { type Actor, inspectActor, listActorTypes } from '../../../src/actors/index.js';
 import { RpcError } from '../../../src/base/index.js';
 import type { ServerInterceptor } from '../../../src/rpc/index.js';
 import { readProjectFile } from '../../unit/project/project-root.js';
-import { type Script, ScriptedCluster } from './scripted.js';
+import { type Script, Scripted, ScriptedCluster } from './scripted.js';
 
 interface Wallet {
   cents: number;
@@ -12,10 +12,7 @@ interface Wallet {
 
 const rejected = (): RpcError => new RpcError('FAILED_PRECONDITION', 'not enough money');
 
-describe('the state of an actor', () => describeState(undefined));
-describe('the state of an actor with copyState: always', () => describeState('always'));
-
-function describeState(copyState: 'always' | undefined): void {
+describe('the state of an actor', () => {
   let cluster: ScriptedCluster<Wallet>;
   let key = '';
   const call = (script: Script<Wallet>) => cluster.run(cluster.call(key, script));
@@ -27,8 +24,7 @@ function describeState(copyState: 'always' | undefined): void {
     cluster = await new ScriptedCluster<Wallet>('state').start(1, {
       state,
       idleMs: 1_000,
-      readOnly: ['get'],
-      copyState,
+      readOnly: ['get', 'peek'],
     });
   });
   beforeEach(() => {
@@ -54,16 +50,66 @@ function describeState(copyState: 'always' | undefined): void {
     expect(await reloaded()).to.deep.equal({ cents: 100, notes: ['tea'] });
   });
 
-  it('includes a saved object until the call ends, and does not convert its fields', async () => {
+  it('keeps an object that was put into it in place until the call ends', async () => {
     const link = { url: new URL('http://a.test/') };
     await call(async (wallet) => {
       const note = { text: '' };
-      await wallet.save({ cents: 1, notes: [note, link] });
+      wallet.state.notes.push(note, link);
+      await wallet.save(wallet.state);
       note.text = 'filled in';
       await wallet.save(wallet.state);
     });
     expect(link.url).to.be.instanceOf(URL);
+    expect(Object.isFrozen(link)).to.equal(false);
     expect(await reloaded()).to.deep.include({ notes: [{ text: 'filled in' }, { url: 'http://a.test/' }] });
+  });
+
+  it('rejects a save that would lose the change to an object that an earlier save has copied', async () => {
+    const fillIn =
+      (savesOriginal: boolean): Script<Wallet> =>
+      async (wallet) => {
+        const note = { text: '' };
+        const next = { cents: 1, notes: [note] };
+        await wallet.save(next);
+        note.text = 'filled in';
+        await wallet.save(savesOriginal ? next : { ...wallet.state });
+      };
+    expect((await fail(fillIn(false))).message).to.include('change it through actor.state');
+    await call(fillIn(true));
+    expect(await reloaded()).to.deep.include({ notes: [{ text: 'filled in' }] });
+  });
+
+  it('can be replaced without a save by a JavaScript handler', async () => {
+    const empty = { cents: 0, notes: [] };
+    await call((wallet) => Object.assign(wallet, { state: empty }).state.notes.push('tea'));
+    expect([await cluster.stateOf(key), empty.notes]).to.deep.equal([{ cents: 0, notes: ['tea'] }, []]);
+  });
+
+  it('fails a call that leaves in it what cannot be saved', async () => {
+    const add: Script<Wallet> = ({ state }) => state.notes.push(() => 1);
+    for (const script of [add, async (...given: Parameters<typeof add>) => add(...given)])
+      expect((await fail(script)).reason).to.equal('OUTPUT_INVALID');
+    expect(await cluster.stateOf(key)).to.deep.equal({ cents: 100, notes: [] });
+  });
+
+  it('is current for a timer, whose changes throw', async () => {
+    let [kept, notes]: [Actor<Wallet>?, unknown[]?] = [];
+    await call((wallet) => {
+      [kept, notes] = [wallet, wallet.state.notes];
+    });
+    await call(({ state }) => state.cents++);
+    expect(kept!.state.cents).to.equal(101);
+    expect(() => kept!.state.cents++).to.throw(TypeError);
+    expect(() => notes!.push('late')).to.throw(TypeError);
+    expect(() => Object.assign(kept!, { state: {} })).to.throw(TypeError);
+    expect(() => Object.assign(kept!, { timer: 1 })).to.throw(TypeError);
+  });
+
+  it('cannot be changed in place by a readOnly method, which may still save', async () => {
+    const peek = (script: Script<Wallet>) => Scripted.at(cluster.operator, key).peek(cluster.input(script));
+    await cluster.failure(peek(({ state }) => state.cents++));
+    const saved = peek((wallet) => wallet.save({ ...wallet.state, notes: ['a'] }).then(() => wallet.state));
+    expect(await cluster.run(saved)).to.deep.equal({ cents: 100, notes: ['a'] });
   });
 
   it('returns to the last save of a failed call', async () => {
@@ -85,6 +131,16 @@ function describeState(copyState: 'always' | undefined): void {
       await cluster.run(cluster.call(key, (wallet, context) => void add(wallet, context)).catch(() => undefined));
       expect(await cluster.stateOf(key)).to.deep.equal({ cents: 100, notes: [] });
     }
+  });
+
+  it('causes one warning for a method that copies a large one', async () => {
+    await call(({ state }) => void state.notes.push(...Array.from({ length: 10_000 }, () => ({}))));
+    await cluster.stateOf(key);
+    expect(cluster.warningsWith('large actor state')).to.deep.equal([]);
+    for (let round = 0; round < 2; round += 1) await call(({ state }) => state.cents);
+    expect(cluster.warningsWith('large actor state')).to.deep.equal([
+      { type: 'scripted', method: 'run', objects: 10_002 },
+    ]);
   });
 
   it('holds typed arrays', async () => {
@@ -173,15 +229,13 @@ function describeState(copyState: 'always' | undefined): void {
     expect(await reloaded()).to.deep.include({ notes: ['partial'] });
   });
 
-  if (copyState !== 'always') return;
-
   it('is out of reach for work that a failed call has left running', async () => {
     let late: Promise<unknown> | undefined;
     await fail((wallet) => {
       const { notes } = wallet.state;
       late = cluster.sleep(100).then(() => {
-        notes.push('late');
-        wallet.state.cents -= 150;
+        expect(() => notes.push('late')).to.throw(TypeError);
+        expect(() => wallet.state.cents--).to.throw(TypeError);
         return wallet.save({ cents: 0, notes });
       });
       return Promise.all([late, Promise.reject(rejected())]);
@@ -191,9 +245,9 @@ function describeState(copyState: 'always' | undefined): void {
     expect(await cluster.stateOf(key)).to.deep.equal({ cents: 100, notes: [] });
   });
 
-  it('keeps the change of a stream, whose references show nothing of a later call', async () => {
+  it('shows nothing of a later call through the references of a stream', async () => {
+    await call(({ state }) => state.notes.push('earlier'));
     const seen = cluster.read(key, async function* ({ state }) {
-      state.notes.push('stream');
       await cluster.sleep(200);
       yield* state.notes;
     });
@@ -203,8 +257,8 @@ function describeState(copyState: 'always' | undefined): void {
       await cluster.sleep(300);
       throw rejected();
     });
-    expect(await cluster.run(seen)).to.deep.equal(['stream']);
-    expect(await cluster.stateOf(key)).to.deep.include({ notes: ['stream'] });
+    expect(await cluster.run(seen)).to.deep.equal(['earlier']);
+    expect(await cluster.stateOf(key)).to.deep.include({ notes: ['earlier'] });
   });
 
   it('reads the same after a save as after a reload', async () => {
@@ -229,9 +283,31 @@ function describeState(copyState: 'always' | undefined): void {
     await reloaded();
     expect(await call(describe)).to.deep.equal(before);
   });
-}
+});
+
+describe('the initial state of an actor', () => {
+  it('fails the call with its path if it cannot be saved', async () => {
+    const cluster = await new ScriptedCluster<unknown>('initial').start(1, { state: () => ({ db: { query() {} } }) });
+    const error = await cluster.failure(cluster.call('a', () => undefined));
+    expect(error).to.include({ code: 'FAILED_PRECONDITION', maybeExecuted: false });
+    expect(error.message).to.include('state.db.query is a function');
+  });
+});
 
 describe('the reply of an actor', () => {
+  it('can be changed by an interceptor without an effect on the state', async () => {
+    const hide: ServerInterceptor = (next) => async (input, context) =>
+      Object.assign((await next(input, context)) as object, { notes: 'hidden' });
+    const [options, wallet] = [{}, { state: () => ({ cents: 100, notes: [] }), readOnly: ['get'] as const }];
+    const cluster = await new ScriptedCluster<Wallet>('changed reply', options).start(0, wallet);
+    Object.assign(options, { interceptors: [hide] });
+    cluster.worker('w1', [cluster.actors(wallet)]);
+    await cluster.pass(500);
+    expect(await cluster.stateOf('a')).to.deep.equal({ cents: 100, notes: 'hidden' });
+    expect(await cluster.run(cluster.call('a', ({ state }) => state))).to.deep.equal({ cents: 100, notes: 'hidden' });
+    expect(await cluster.run(cluster.call('a', ({ state }) => ({ seen: state.notes })))).to.deep.include({ seen: [] });
+  });
+
   it('shows nothing of the next call, however long an interceptor holds it', async () => {
     const [options, wallet] = [{}, { state: () => ({ cents: 100, notes: [] }) }];
     const cluster = await new ScriptedCluster<Wallet>('reply', options).start(0, wallet);
@@ -338,9 +414,8 @@ describe('the stored state of an actor', () => {
       { version: 0 },
       { migrate: 1 },
       { readOnly: ['stream'] },
-      { keepChanges: ['absent'] },
-      { keepChanges: 'run' },
-      { copyState: true },
+      { keepChanges: true },
+      { copyState: 'always' },
       { streamGraceMs: -1 },
     ]) {
       expect(() => cluster.actors({ state: () => 0, ...(options as object) })).to.throw(
