@@ -72,7 +72,7 @@ export class DirectorMachine extends Machine {
   async rot(random: Prng): Promise<void> {
     const name = `groups/0/${random.chance(0.7) ? 'log' : 'snapshots'}`;
     const directory = this.disk.directory(name);
-    const files = await directory.list();
+    const files = (await directory.list()).filter((each) => !each.startsWith('newest-'));
     const any = files[random.int(files.length)];
     const file = random.fork('last').chance(0.3) ? (files.findLast((each) => each.endsWith('.wal')) ?? any) : any;
     if (file === undefined) return;

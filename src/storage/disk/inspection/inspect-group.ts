@@ -5,7 +5,8 @@ import { LogDamage } from '../../wal/log-damage.js';
 import { LogRecovery, otherVersion } from '../../wal/recovery.js';
 import { decodeSegmentHeader } from '../../wal/segment-header.js';
 import { isMissing } from '../errors.js';
-import { type ReadableDirectory, type ReadableFile, withFile } from '../files/file-system.js';
+import { type ReadableDirectory, type ReadableFile, sizeOf, withFile } from '../files/file-system.js';
+import { checkNewestSegment } from '../log/newest-segment.js';
 import { segmentsAmong, sparesAmong } from '../log/spare-segment.js';
 import { SnapshotFileReader } from '../snapshots/file.js';
 import { parseSnapshotName } from '../snapshots/format.js';
@@ -96,7 +97,7 @@ async function inspectOnce({ path, log, snapshots, group }: GroupDirectories, cr
   const walk = new SegmentWalk(log.path, group, crc32);
   const names = await log.list();
   for (const { name, sequence } of segmentsAmong(names)) walk.add(name, sequence, await log.read(name));
-  const { recovered } = walk.finish();
+  const { recovered } = walk.finish(names);
   const found = await inspectSnapshots(snapshots, walk.group, crc32);
   const base = recovered?.start.terms.base ?? 0;
   const newest = found.findLast(({ state }) => state === 'good')?.index;
@@ -165,9 +166,11 @@ class SegmentWalk {
   }
 
   /** The log as the node would recover it, or `undefined` when it would fail to start. */
-  finish() {
-    if (this.isDamaged) return { recovered: undefined };
+  finish(names: readonly string[]) {
     const recovered = this.recovery?.finish();
+    const check = () => checkNewestSegment(this.path, names, recovered?.start.segment);
+    if (!this.isDamaged) this.catchDamage(this.path, check);
+    if (this.isDamaged) return { recovered: undefined };
     const last = this.segments.at(-1);
     if (recovered?.tornTail !== undefined && last !== undefined) {
       const { from, to } = recovered.tornTail;

@@ -23,6 +23,7 @@ import { segmentName } from '../../wal/segment-header.js';
 import { type Chunk, LogWriter } from '../../wal/writer.js';
 import { asError, diskError, isDiskFull } from '../errors.js';
 import { type DiskFile, type FileSystem, toPromise } from '../files/file-system.js';
+import { checkNewestSegment, markNewestSegment } from './newest-segment.js';
 import { type LogSource, readSegments, reopenSegment } from './recover-segments.js';
 import { RecycledSegments, SpareSegment, segmentsAmong } from './spare-segment.js';
 
@@ -137,6 +138,7 @@ export class DiskLogStore implements LogStore {
       const names = await this.files.list();
       const segments = segmentsAmong(names);
       const recovered = await readSegments(segments, this.options);
+      checkNewestSegment(this.files.path, names, recovered.start.segment);
       const last = segments.at(-1)?.name;
       if (last !== undefined) this.file = await reopenSegment(last, recovered, this.options);
       this.catalog = recovered.catalog;
@@ -144,6 +146,7 @@ export class DiskLogStore implements LogStore {
       await this.spare.removeUnfinished();
       await this.recycled.adopt(names);
       if (last === undefined) await this.roll(EMPTY_BATCH);
+      else await markNewestSegment(this.files, this.writer);
       if ((recovered.unconfirmed?.bytes.length ?? 0) > RECORD_HEAD_BYTES) this.sealTimer.noteWrite();
       const wasTruncated = recovered.tornTail !== undefined || this.options.wasJournalTruncated === true;
       return wasTruncated ? { ...recovered.stored, mayLackEntries: true } : recovered.stored;
@@ -325,6 +328,7 @@ export class DiskLogStore implements LogStore {
     this.catalog?.add(writer.sequence, writer.segmentBytes);
     this.counters.segments += 1;
     await before?.close();
+    await markNewestSegment(this.files, writer);
   }
 
   /** Segments double their size up to `segmentBytes`, so that a thousand logs with a few entries each need little space. */

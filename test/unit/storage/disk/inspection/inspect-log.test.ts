@@ -1,11 +1,17 @@
 import { createHash } from 'node:crypto';
-import { cp, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { cp, mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { FlotillaError } from '../../../../../src/base/index.js';
-import { DataDirLock, inspectLog, NodeFileSystem, repairLog } from '../../../../../src/storage/disk/index.js';
-import { systemClock, systemCrc32 } from '../../../../../src/system/index.js';
+import { FlotillaError, silentLogger } from '../../../../../src/base/index.js';
+import {
+  DataDirLock,
+  DiskLogStore,
+  inspectLog,
+  NodeFileSystem,
+  repairLog,
+} from '../../../../../src/storage/disk/index.js';
+import { systemClock, systemCrc32, systemRandom } from '../../../../../src/system/index.js';
 import { takeRecords, writeJournal } from '../../../../support/journal-writer.js';
 import { addGroup, addSnapshot, flip, logOf, makeDataDir, segmentOf } from './data-dir.js';
 
@@ -173,6 +179,45 @@ describe('storage/disk: inspecting and repairing a log', () => {
     expect(group?.problems[0]).to.include({ kind: 'damaged' });
     expect(group?.problems[0]?.what).to.include('segment 2 is missing');
   });
+
+  const LOST_ENDS: Readonly<Record<string, (dir: string) => Promise<unknown>>> = {
+    'its newest segment': (dir) => rm(segmentOf(dir, 3)),
+    'its two newest segments': (dir) => Promise.all([2, 3].map((sequence) => rm(segmentOf(dir, sequence)))),
+    'all its segments': (dir) => Promise.all([1, 2, 3].map((sequence) => rm(segmentOf(dir, sequence)))),
+    'the end of a record': (dir) => truncate(segmentOf(dir, 3), LAST_ENTRY + 100),
+    'its last records': (dir) => truncate(segmentOf(dir, 3), LAST_ENTRY),
+  };
+  for (const [what, lose] of Object.entries(LOST_ENDS)) {
+    it(`a log that has lost ${what} is damaged, and does not open`, async () => {
+      const dir = await dataDir({ crashed: true });
+      await lose(dir);
+      const [group] = (await inspectLog(dir)).groups;
+      expect(group?.problems).to.have.lengthOf(1);
+      expect(group?.problems[0]).to.include({ kind: 'damaged', file: segmentOf(dir, 3) });
+      expect(await reopen(dir).catch((error: unknown) => error)).to.include({ code: 'LOG_CORRUPT' });
+    });
+  }
+
+  for (const marker of [undefined, 'newest-1-65536']) {
+    it(`a log with ${marker ? 'an outdated' : 'no'} marker of its newest segment opens, and is protected from then on`, async () => {
+      const dir = await dataDir();
+      await rm(join(logOf(dir), 'newest-3-65536'));
+      if (marker !== undefined) await writeFile(join(logOf(dir), marker), '');
+      expect(await reopen(dir)).to.equal(30);
+      await rm(segmentOf(dir, 3));
+      expect(await reopen(dir).catch((error: unknown) => error)).to.include({ code: 'LOG_CORRUPT' });
+    });
+  }
+
+  /** Opens and closes the log as a director does. Returns the number of its entries. */
+  async function reopen(dir: string): Promise<number> {
+    const files = await NodeFileSystem.at(logOf(dir));
+    const parts = { files, group: 0, clock: systemClock, random: systemRandom, logger: silentLogger };
+    const store = new DiskLogStore({ ...parts, segmentBytes: 64 * 1024 });
+    const { entries } = await store.open();
+    await store.close();
+    return entries.length;
+  }
 
   it('snapshots are verified: a damaged one is bypassed where the log reaches back to a good one', async () => {
     const dir = await dataDir();

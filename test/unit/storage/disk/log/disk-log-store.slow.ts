@@ -120,18 +120,19 @@ describe('storage/disk: log store', () => {
   });
 
   it('does not preallocate a segment before half of the current one is written', async () => {
+    const first = ['0000000000000001.wal', `newest-1-${SEGMENT_BYTES}`];
     const log = new LogHarness();
     await log.open();
     await log.run(log.store.append(batchOf(entryOf(1, 1, SEGMENT_BYTES / 4))));
     await log.clock.advance(100);
-    expect(await log.names()).to.deep.equal(['0000000000000001.wal']);
+    expect(await log.names()).to.deep.equal(first);
     await log.run(log.store.append(batchOf(entryOf(2, 1, SEGMENT_BYTES / 3))));
     await log.clock.advance(100);
-    expect(await log.names()).to.deep.equal(['0000000000000001.wal', 'spare.tmp']);
+    expect(await log.names()).to.deep.equal([...first, 'spare.tmp']);
     await log.run(log.store.close());
     await log.open();
     await log.clock.advance(100);
-    expect(await log.names(), 'opened to be looked at').to.deep.equal(['0000000000000001.wal']);
+    expect(await log.names(), 'opened to be looked at').to.deep.equal(first);
   });
 
   it('reports a full disk with the first write when it was opened in the second half of a segment', async () => {

@@ -345,7 +345,8 @@ describe('storage/disk: recycled segments', () => {
       await log.run(log.store.close());
       if (broken !== 'open') {
         // A log without a segment makes its first one when it is opened.
-        for (const name of await log.segments()) await log.run(log.disk.directory('log').remove(name));
+        const used = (await log.names()).filter((name) => !name.startsWith('recycled-'));
+        for (const name of used) await log.run(log.disk.directory('log').remove(name));
       }
       const files = log.disk.directory('log');
       const counts = countOpen(files);
