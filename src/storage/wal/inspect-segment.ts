@@ -1,7 +1,7 @@
 import type { Crc32 } from '../../base/index.js';
-import { type HardState, readEntries } from '../../raft/index.js';
+import { readEntries } from '../../raft/index.js';
 import { RECORD, type ReadRecord } from './record.js';
-import { readHardState, readSnapshotMeta, readTruncation } from './record-bodies.js';
+import { readSnapshotMeta, readTruncation } from './record-bodies.js';
 import { decodeSegmentHeader, type HeaderFault, type SegmentHeader } from './segment-header.js';
 import { type SegmentScan, scanSegment } from './segment-scan.js';
 
@@ -23,10 +23,6 @@ export interface SegmentContents {
 export interface SegmentReport extends SegmentContents {
   readonly header: SegmentHeader | HeaderFault;
   readonly scan: SegmentScan | undefined;
-  /** The last hard state in the segment. */
-  readonly hardState: HardState | undefined;
-  /** Number of records with a correct checksum whose content cannot be decoded. */
-  readonly unreadable: number;
 }
 
 /** Summarizes a segment. In a damaged one, it covers the records before the damage. */
@@ -45,34 +41,24 @@ class Tally {
   lastIndex = 0;
   firstTerm = 0;
   lastTerm = 0;
-  hardState: HardState | undefined = undefined;
   readonly snapshots: number[] = [];
   readonly truncations: number[] = [];
-  unreadable = 0;
 
   add(record: ReadRecord, segment: Buffer): void {
     this.records += 1;
     const body = segment.subarray(record.bodyStart, record.bodyEnd);
     if (record.type === RECORD.entries) this.addEntries(body);
-    else if (record.type === RECORD.hardState) this.hardState = readHardState(body) ?? this.countUnreadable();
     else if (record.type === RECORD.snapshot) this.snapshots.push(readSnapshotMeta(body)?.index ?? -1);
     else if (record.type === RECORD.truncate) this.truncations.push(readTruncation(body)?.from ?? -1);
   }
 
   private addEntries(body: Buffer): void {
-    const entries = readEntries(body, 0, body.length);
-    if (entries === undefined) this.countUnreadable();
-    for (const { index, term } of entries ?? []) {
+    for (const { index, term } of readEntries(body, 0, body.length) ?? []) {
       this.entries += 1;
       if (this.firstIndex === 0 || index < this.firstIndex) this.firstIndex = index;
       if (this.firstTerm === 0 || term < this.firstTerm) this.firstTerm = term;
       this.lastIndex = Math.max(this.lastIndex, index);
       this.lastTerm = Math.max(this.lastTerm, term);
     }
-  }
-
-  private countUnreadable(): undefined {
-    this.unreadable += 1;
-    return undefined;
   }
 }

@@ -117,7 +117,7 @@ describe('storage/disk: real files', () => {
     const file = await files.create('a');
     const bytes = systemRandom.bytes(10_000);
     await new Promise<void>((resolve) => file.write(bytes, 0, () => resolve()));
-    const readOnly = await new ReadOnlyDirectory(directory).open('a');
+    const readOnly = await new ReadOnlyDirectory(directory).openToRead('a');
     for (const reader of [file, readOnly]) {
       for (const [position, size] of [
         [0, 10_000],

@@ -71,8 +71,12 @@ export class SimStorage {
   /** Creates the unopened stores of a new incarnation. */
   make(): void {
     const { process: clock, random } = this;
-    this.counts.recycledSegments += (this.log as DiskLogStore | undefined)?.counters.recycled ?? 0;
     const files = this.disk.directory('log');
+    const rename = files.rename.bind(files);
+    files.rename = (from, to) => {
+      if (from.startsWith('recycled-')) this.counts.recycledSegments += 1;
+      return rename(from, to);
+    };
     const logger = { ...silentLogger, warn: () => this.countCut() };
     this.log = new DiskLogStore({ files, group: 0, clock, random, logger, segmentBytes: SEGMENT_BYTES, retryMs: 50 });
     this.snapshots = new DiskSnapshotStore({ files: this.disk.directory('snapshots'), group: 0, logger: silentLogger });

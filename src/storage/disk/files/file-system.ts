@@ -27,10 +27,7 @@ export interface FileSystem {
 }
 
 /** The operations of a {@link FileSystem} that only read. */
-export interface ReadableDirectory extends Pick<FileSystem, 'path' | 'list' | 'read'> {
-  /** Opens an existing file for reading. */
-  open(name: string): Promise<ReadableFile>;
-}
+export type ReadableDirectory = Pick<FileSystem, 'path' | 'list' | 'read' | 'openToRead'>;
 
 export type ReadableFile = Pick<DiskFile, 'read' | 'readInto' | 'sizeBytes' | 'close'>;
 
@@ -78,6 +75,10 @@ export async function withFile<File extends ReadableFile, T>(
   } finally {
     await file.close();
   }
+}
+
+export function sizeOf(files: ReadableDirectory, name: string): Promise<number> {
+  return withFile(files.openToRead(name), (file) => file.sizeBytes());
 }
 
 /** Creates a file with durable content. Its name is not durable yet. */

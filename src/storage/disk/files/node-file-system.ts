@@ -5,6 +5,32 @@ import { nextTick, syncFile, syncFileData, syncNameOf } from '../../../system/in
 import { isMissing } from '../errors.js';
 import type { DiskFile, Done, FileSystem, ReadableDirectory, ReadableFile } from './file-system.js';
 
+/** A directory on the real disk that is only read. A directory that does not exist counts as empty. */
+export class ReadOnlyDirectory implements ReadableDirectory {
+  readonly path: string;
+
+  constructor(path: string) {
+    this.path = path;
+  }
+
+  async list(): Promise<readonly string[]> {
+    try {
+      return (await readdir(this.path)).sort();
+    } catch (error) {
+      if (isMissing(error)) return [];
+      throw error;
+    }
+  }
+
+  read(name: string): Promise<Buffer> {
+    return readFile(join(this.path, name));
+  }
+
+  async openToRead(name: string): Promise<ReadableFile> {
+    return new NodeFile(await open(join(this.path, name), 'r'), undefined);
+  }
+}
+
 /**
  * A directory on the real disk.
  *
@@ -15,13 +41,7 @@ import type { DiskFile, Done, FileSystem, ReadableDirectory, ReadableFile } from
  * Elsewhere a write is followed by `fdatasync`. On macOS, `O_DSYNC` leaves the data in the drive's cache, while libuv
  * implements `fdatasync` as `F_FULLFSYNC`, which flushes it. On Windows it calls `FlushFileBuffers`.
  */
-export class NodeFileSystem implements FileSystem {
-  readonly path: string;
-
-  private constructor(path: string) {
-    this.path = path;
-  }
-
+export class NodeFileSystem extends ReadOnlyDirectory implements FileSystem {
   /** Creates the directory durably if it does not exist, with access for its owner only. */
   static async at(path: string): Promise<NodeFileSystem> {
     const created = await mkdir(path, { recursive: true, mode: 0o700 });
@@ -29,20 +49,13 @@ export class NodeFileSystem implements FileSystem {
     return new NodeFileSystem(path);
   }
 
-  async list(): Promise<readonly string[]> {
+  /** Fails if the directory has been removed. */
+  override async list(): Promise<readonly string[]> {
     return (await readdir(this.path)).sort();
-  }
-
-  read(name: string): Promise<Buffer> {
-    return readFile(join(this.path, name));
   }
 
   open(name: string): Promise<DiskFile> {
     return this.openWith(name, 'r+');
-  }
-
-  async openToRead(name: string): Promise<ReadableFile> {
-    return new NodeFile(await open(join(this.path, name), 'r'), undefined);
   }
 
   create(name: string): Promise<DiskFile> {
@@ -156,30 +169,4 @@ function writeAll(handle: FileHandle, bytes: Uint8Array, position: number, done:
     else if (written === bytes.length) done(undefined);
     else writeAll(handle, bytes.subarray(written), position + written, done);
   });
-}
-
-/** A directory on the real disk that is only read. A directory that does not exist counts as empty. */
-export class ReadOnlyDirectory implements ReadableDirectory {
-  readonly path: string;
-
-  constructor(path: string) {
-    this.path = path;
-  }
-
-  async list(): Promise<readonly string[]> {
-    try {
-      return (await readdir(this.path)).sort();
-    } catch (error) {
-      if (isMissing(error)) return [];
-      throw error;
-    }
-  }
-
-  read(name: string): Promise<Buffer> {
-    return readFile(join(this.path, name));
-  }
-
-  async open(name: string): Promise<ReadableFile> {
-    return new NodeFile(await open(join(this.path, name), 'r'), undefined);
-  }
 }

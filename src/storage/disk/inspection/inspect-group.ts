@@ -127,7 +127,7 @@ async function inspectSpare(log: ReadableDirectory, names: readonly string[]): P
   const spare = { files: 0, sizeBytes: 0 };
   for (const name of sparesAmong(names)) {
     spare.files += 1;
-    spare.sizeBytes += await withFile(log.open(name), (file) => file.sizeBytes());
+    spare.sizeBytes += await sizeOf(log, name);
   }
   return spare;
 }
@@ -217,8 +217,7 @@ class SegmentWalk {
 }
 
 function describe(file: string, sequence: number, sizeBytes: number, report: SegmentReport): SegmentInspection {
-  const { records, entries, firstIndex, lastIndex, firstTerm, lastTerm, snapshots, truncations, scan } = report;
-  const counts = { records, entries, firstIndex, lastIndex, firstTerm, lastTerm, snapshots, truncations };
+  const { header: _, scan, ...counts } = report;
   return { file, sequence, sizeBytes, usedBytes: scan?.end ?? 0, ...counts, state: scan?.tail ?? 'damaged' };
 }
 
@@ -251,9 +250,11 @@ async function inspectSnapshots(files: ReadableDirectory, group: number, crc32: 
   const unfinished = names.filter((name) => ['tmp', 'part'].some((end) => parseSnapshotName(name, end) !== undefined));
   const found: SnapshotInspection[] = [];
   for (const name of complete)
-    found.push(await withFile(files.open(name), (file) => verify(file, files.path, name, group, crc32)));
-  for (const name of unfinished)
-    found.push(await withFile(files.open(name), (file) => measure(file, files.path, name)));
+    found.push(await withFile(files.openToRead(name), (file) => verify(file, files.path, name, group, crc32)));
+  for (const name of unfinished) {
+    const sizeBytes = await sizeOf(files, name);
+    found.push({ file: `${files.path}/${name}`, ...numbersOf(name), sizeBytes, state: 'unfinished' });
+  }
   return found;
 }
 
@@ -275,11 +276,6 @@ async function verify(
     const what = error.message.replace(`snapshot ${path}: `, '').replace(/; an older one.*$/, '');
     return { file: path, ...numbersOf(name), sizeBytes: await file.sizeBytes(), state: 'damaged', what };
   }
-}
-
-async function measure(file: ReadableFile, directory: string, name: string): Promise<SnapshotInspection> {
-  const sizeBytes = await file.sizeBytes();
-  return { file: `${directory}/${name}`, ...numbersOf(name), sizeBytes, state: 'unfinished' };
 }
 
 function numbersOf(name: string): { index: number; term: number } {

@@ -46,15 +46,6 @@ export interface DiskLogStoreOptions extends LogSource {
 /** Called when a batch is durable, or with the error that prevented it. */
 export type Appended = (error: FlotillaError | undefined) => void;
 
-/** Counters since the log was opened. */
-export interface LogStoreCounters {
-  /** Durable writes. Group commit puts several batches into one. */
-  writes: number;
-  segments: number;
-  /** Number of segments in a recycled file, which did not have to be filled with zeros. */
-  recycled: number;
-}
-
 /**
  * The write-ahead log on a disk, with group commit: only one write is in progress at a time, and the batches that
  * arrive meanwhile go into the next one together.
@@ -68,7 +59,6 @@ export interface LogStoreCounters {
  * When that is used up too, batches wait. The allocation is retried until it succeeds.
  */
 export class DiskLogStore implements LogStore {
-  readonly counters: LogStoreCounters = { writes: 0, segments: 0, recycled: 0 };
   private readonly options: DiskLogStoreOptions;
   private readonly files: FileSystem;
   private readonly segmentBytes: number;
@@ -287,7 +277,6 @@ export class DiskLogStore implements LogStore {
     this.writer?.onChunkDurable();
     if (this.spare.sizeBytes > 0) this.setFull(false);
     if (this.inFlightHasSnapshot) this.catalog?.noteSnapshot();
-    this.counters.writes += 1;
     this.progressListeners.emit();
     const completed = this.inFlightCallbacks.splice(0);
     if (completed.length > 0) this.sealTimer.noteWrite();
@@ -315,7 +304,6 @@ export class DiskLogStore implements LogStore {
     const incarnation = this.options.random.int(2 ** 32);
     const head = writer.roll({ group: this.options.group, incarnation, sizeBytes: this.spare.sizeBytes });
     const before = this.file;
-    if (this.spare.isRecycled) this.counters.recycled += 1;
     try {
       this.file = await this.spare.activate(head, segmentName(writer.sequence), () => this.progressListeners.emit());
     } catch (error) {
@@ -326,7 +314,6 @@ export class DiskLogStore implements LogStore {
       });
     }
     this.catalog?.add(writer.sequence, writer.segmentBytes);
-    this.counters.segments += 1;
     await before?.close();
     await markNewestSegment(this.files, writer);
   }

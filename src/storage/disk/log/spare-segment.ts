@@ -2,7 +2,7 @@ import { type Clock, Denque, type Timer } from '../../../base/index.js';
 import type { SegmentFile } from '../../wal/segment-catalog.js';
 import { segmentName, segmentSequence } from '../../wal/segment-header.js';
 import { isDiskFull, isMissing } from '../errors.js';
-import { type DiskFile, type FileSystem, type ReadableFile, toPromise } from '../files/file-system.js';
+import { type DiskFile, type FileSystem, sizeOf, toPromise } from '../files/file-system.js';
 
 /**
  * Prepares the file for the next segment of a log: a recycled segment if there is one, else a new file full of zeros.
@@ -26,11 +26,6 @@ export class SpareSegment {
   /** Size of the prepared file, or 0 when there is none. */
   get sizeBytes(): number {
     return this.ready?.sizeBytes ?? 0;
-  }
-
-  /** Whether the prepared file is a recycled segment. */
-  get isRecycled(): boolean {
-    return this.ready !== undefined && this.ready.name !== SPARE_NAME;
   }
 
   /**
@@ -186,7 +181,9 @@ export class RecycledSegments {
   async adopt(names: readonly string[]): Promise<void> {
     for (const name of names) {
       if (!isRecycledName(name)) continue;
-      const sizeBytes = await this.sizeOf(name);
+      const sizeBytes = await sizeOf(this.options.files, name).catch((error: unknown) => {
+        if (!isMissing(error)) throw error;
+      });
       if (sizeBytes === undefined) continue; // it was deleted externally
       if (this.names.length < RECYCLED_MAX && sizeBytes === this.options.segmentBytes) this.names.push(name);
       else await this.options.files.remove(name);
@@ -277,18 +274,6 @@ export class RecycledSegments {
     }
     this.renamed.push(name);
     return true;
-  }
-
-  /** The size of a file, or `undefined` when it no longer exists. */
-  private async sizeOf(name: string): Promise<number | undefined> {
-    let file: ReadableFile;
-    try {
-      file = await this.options.files.openToRead(name);
-    } catch (error) {
-      if (isMissing(error)) return undefined;
-      throw error;
-    }
-    return await file.sizeBytes().finally(() => file.close());
   }
 
   /** Schedules the next check whether the files are still in use. */

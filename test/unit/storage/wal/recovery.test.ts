@@ -296,7 +296,7 @@ describe('storage/wal: inspection', () => {
     log.write(batch({ entries: [entry(2, 3)] }));
     log.write(batch({ entries: [entry(3, 3)] }));
     const report = inspectSegment(log.segments[0]!, crc32);
-    expect(report).to.include({ entries: 4, firstIndex: 1, lastIndex: 3, firstTerm: 1, lastTerm: 3, unreadable: 0 });
+    expect(report).to.include({ entries: 4, firstIndex: 1, lastIndex: 3, firstTerm: 1, lastTerm: 3 });
     expect(report.truncations).to.deep.equal([2]);
     expect(report.scan?.tail).to.equal('clean');
     log.segments[0]![log.writes[0]!.at + 30]! ^= 1;

@@ -32,11 +32,12 @@ describe('storage/disk: log store', () => {
   it('gathers the batches that arrive during a write into one', async () => {
     const log = new LogHarness();
     await log.open();
-    const before = log.store.counters.writes;
+    let writes = 0;
+    log.store.onProgress(() => (writes += 1));
     const answers: number[] = [];
     for (let i = 1; i <= 50; i += 1) log.store.write(batchOf(entryOf(i)), () => answers.push(i));
     await log.run(log.store.append(batchOf(entryOf(51))));
-    expect(log.store.counters.writes - before).to.equal(2);
+    expect(writes).to.equal(2);
     expect(answers).to.deep.equal(Array.from({ length: 50 }, (_, i) => i + 1));
   });
 
@@ -219,13 +220,15 @@ describe('storage/disk: log store', () => {
   it('writes no seal while it is busy, and only one when it is idle', async () => {
     const log = new LogHarness();
     await log.open();
+    let writes = 0;
+    log.store.onProgress(() => (writes += 1));
     for (let index = 1; index <= 20; index += 1) {
       await log.run(log.store.append(batchOf(entryOf(index))));
       await log.clock.advance(400);
     }
-    expect(log.store.counters.writes).to.equal(20);
+    expect(writes).to.equal(20);
     await log.clock.advance(60_000);
-    expect(log.store.counters.writes).to.equal(21);
+    expect(writes).to.equal(21);
   });
 
   it('fsyncs what it finds, because a killed process may have left it only in the page cache', async () => {

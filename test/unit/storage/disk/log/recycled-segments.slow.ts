@@ -69,7 +69,7 @@ describe('storage/disk: recycled segments', () => {
       await log.run(log.store.compact((last - 2) as LogIndex));
       if (round === 2) after = made();
     }
-    expect(log.store.counters.segments).to.be.above(18);
+    expect(Number.parseInt((await log.segments()).at(-1)!, 10)).to.be.above(18);
     expect(made()).to.equal(after);
     const atPeak = after;
     expect((await log.names()).length).to.be.at.most(atPeak);
