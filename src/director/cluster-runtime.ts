@@ -52,7 +52,7 @@ import {
 } from '../rpc/index.js';
 import { implementAccess } from './access/handlers.js';
 import { AccessRecords } from './access/records.js';
-import { Backup } from './backup/backup.js';
+import { takeBackup } from './backup/backup.js';
 import { ScheduledBackups } from './backup/scheduled-backups.js';
 import { BusyWorkers } from './busy-workers.js';
 import { EventLog } from './dashboard/event-log.js';
@@ -155,7 +155,7 @@ export class ClusterRuntime {
   readonly tuning: GroupTuning;
   readonly joiningGroups: JoiningGroups;
   readonly admission: MemberAdmission;
-  readonly backup: Backup;
+  readonly backup: () => AsyncGenerator<Uint8Array>;
   readonly addresses: DirectorAddresses;
   readonly network: PeerNetwork;
   readonly gossip: DirectorGossip;
@@ -244,7 +244,7 @@ export class ClusterRuntime {
     groups.whyAbsent = (id) => this.joiningGroups.whyAbsent(id);
     this.membership = this.makeMembership();
     this.admission = new MemberAdmission({ groups, metadata, records: this.groupRecords, cluster, addresses });
-    const backup = new Backup(metadata, clusterId, clock);
+    const backup = () => takeBackup(metadata, clusterId, clock);
     this.backup = backup;
     const { backups: settings } = deps;
     this.backups = new ScheduledBackups({ node, clusterId, settings, dataDir, backup, metadata, clock, logger });

@@ -72,7 +72,7 @@ export function implementDirector(deps: DirectorHandlersDependencies): Implement
     },
     backup: (_request, context) => {
       authorizeAdministrator(context);
-      return cluster().backup.chunks();
+      return cluster().backup();
     },
   });
 }

@@ -27,27 +27,16 @@ export interface BackupHeader {
   readonly release?: string | undefined;
 }
 
-export class Backup {
-  private readonly metadata: MetadataStore;
-  private readonly clusterId: string;
-  private readonly clock: Clock;
-
-  constructor(metadata: MetadataStore, clusterId: string, clock: Clock) {
-    this.metadata = metadata;
-    this.clusterId = clusterId;
-    this.clock = clock;
-  }
-
-  /**
-   * Returns the bytes of a backup that contains everything acknowledged before the call. @throws RpcError `NO_LEADER`
-   */
-  async *chunks(): AsyncGenerator<Uint8Array, void, undefined> {
-    await this.metadata.group.readBarrier('linearizable');
-    const { machine } = this.metadata;
-    const header: BackupHeader = { clusterId: this.clusterId, revision: machine.revision, release: VERSION };
-    const state = machine.latest(isUsers);
-    yield* sealBackup(header, inBackground(this.clock, state, 'making'));
-  }
+/** Yields the bytes of a backup that contains everything acknowledged before the call. @throws RpcError `NO_LEADER` */
+export async function* takeBackup(
+  metadata: MetadataStore,
+  clusterId: string,
+  clock: Clock,
+): AsyncGenerator<Uint8Array> {
+  await metadata.group.readBarrier('linearizable');
+  const { machine } = metadata;
+  const header: BackupHeader = { clusterId, revision: machine.revision, release: VERSION };
+  yield* sealBackup(header, inBackground(clock, machine.latest(isUsers), 'making'));
 }
 
 /** Yields the bytes of a backup with this header and snapshot. */

@@ -17,7 +17,6 @@ import {
   WatchedRecords,
 } from '../../metadata/index.js';
 import { RecurringTask } from '../recurring-task.js';
-import type { Backup } from './backup.js';
 import { BackupFolder, type StoredBackup } from './backup-folder.js';
 
 export interface ScheduledBackupsDependencies {
@@ -27,7 +26,7 @@ export interface ScheduledBackupsDependencies {
   readonly settings: BackupSettings;
   /** The data directory of the director; `undefined` for in-memory storage. */
   readonly dataDir: string | undefined;
-  readonly backup: Pick<Backup, 'chunks'>;
+  readonly backup: () => AsyncIterable<Uint8Array>;
   readonly metadata: Pick<MetadataStore, 'execute' | 'machine' | 'watch'>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -165,7 +164,7 @@ export class ScheduledBackups {
     const { folder, command } = settings;
     // Free the space left by interrupted attempts.
     await this.folder.prune();
-    const stored = await this.folder.write(until(signal, backup.chunks()));
+    const stored = await this.folder.write(until(signal, backup()));
     try {
       if (command !== '') await passToCommand(command, stored.file, signal);
     } finally {

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { expect } from 'chai';
 import { type FlotillaError, RpcError } from '../../../../src/base/index.js';
-import { Backup, verifyBackup } from '../../../../src/director/backup/backup.js';
+import { takeBackup, verifyBackup } from '../../../../src/director/backup/backup.js';
 import { BackupFolder, type BackupFolderOptions } from '../../../../src/director/backup/backup-folder.js';
 import { encodeRequest, KvMachine, type MetadataStore } from '../../../../src/metadata/index.js';
 import type { LogIndex } from '../../../../src/raft/index.js';
@@ -21,7 +21,7 @@ function backup(valueBytes = 10): AsyncIterable<Uint8Array> {
   const command = { type: 'put', key: 'a', value, lease: 0, returnPrevious: false } as const;
   machine.apply(1 as LogIndex, [encodeRequest({ command, origin: 'cluster', session: undefined })]);
   const metadata = { machine, group: { readBarrier: async () => undefined } } as unknown as MetadataStore;
-  return new Backup(metadata, CLUSTER, systemClock).chunks();
+  return takeBackup(metadata, CLUSTER, systemClock);
 }
 
 /** A folder at a certain time. */

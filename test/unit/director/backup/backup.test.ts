@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import { expect } from 'chai';
 import { type Clock, type FlotillaError, RpcError } from '../../../../src/base/index.js';
-import { Backup, bufferSource, openBackup, tryBackup } from '../../../../src/director/backup/backup.js';
+import { bufferSource, openBackup, takeBackup, tryBackup } from '../../../../src/director/backup/backup.js';
 import { encodeRequest, type KvCommand, KvMachine, type MetadataStore } from '../../../../src/metadata/index.js';
 import { ALL_KEYS } from '../../../../src/metadata/protocol/key-value.js';
 import type { LogIndex } from '../../../../src/raft/index.js';
@@ -27,7 +27,7 @@ function storeOf(machine: KvMachine, isReachable = true): MetadataStore {
 
 async function backupOf(machine: KvMachine, isReachable = true, clock: Clock = systemClock): Promise<Buffer> {
   const parts: Uint8Array[] = [];
-  for await (const chunk of new Backup(storeOf(machine, isReachable), CLUSTER, clock).chunks()) parts.push(chunk);
+  for await (const chunk of takeBackup(storeOf(machine, isReachable), CLUSTER, clock)) parts.push(chunk);
   return Buffer.concat(parts);
 }
 

@@ -4,7 +4,7 @@ import { setTimeout } from 'node:timers/promises';
 import { expect } from 'chai';
 import { silentLogger } from '../../../../src/base/index.js';
 import { type BackupSettings, parseOptions } from '../../../../src/config/index.js';
-import { Backup } from '../../../../src/director/backup/backup.js';
+import { takeBackup } from '../../../../src/director/backup/backup.js';
 import { ScheduledBackups } from '../../../../src/director/backup/scheduled-backups.js';
 import { RESERVED_PREFIX, singleKey } from '../../../../src/metadata/index.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
@@ -27,13 +27,13 @@ class World {
 
   director(id: string, options: Partial<BackupSettings> = {}): { member: FakeMember; backups: ScheduledBackups } {
     const member = this.cluster.join(id);
-    const backup = new Backup(member.store, 'cluster-1', this.clock);
+    const backup = () => takeBackup(member.store, 'cluster-1', this.clock);
     const backups = new ScheduledBackups({
       node: member.node,
       clusterId: 'cluster-1',
       settings: { ...parseOptions({ backup: { folder: join(this.dir, id), intervalMs: '1h' } }).backup, ...options },
       dataDir: join(this.dir, 'data', id),
-      backup: { chunks: () => this.counted(backup.chunks()) },
+      backup: () => this.counted(backup()),
       metadata: member.store,
       clock: this.clock,
       logger: silentLogger,

@@ -1,7 +1,7 @@
 import { gzipSync } from 'node:zlib';
 import { expect } from 'chai';
 import { type FlotillaError, LIMITS } from '../../../../src/base/index.js';
-import { Backup, bufferSource, openBackup } from '../../../../src/director/backup/backup.js';
+import { bufferSource, openBackup, takeBackup } from '../../../../src/director/backup/backup.js';
 import { readRestorable } from '../../../../src/director/index.js';
 import { USER } from '../../../../src/etcd/import/accounts.js';
 import { LeaseIds } from '../../../../src/etcd/import/lease-ids.js';
@@ -114,7 +114,7 @@ describe('etcd: importing a snapshot', () => {
     const { machine } = await restore(await snapshot({ lease: [lease(WIDE, 60)] }));
     const store = { machine, group: { readBarrier: async () => undefined } } as unknown as MetadataStore;
     const parts: Uint8Array[] = [];
-    for await (const part of new Backup(store, 'cluster', systemClock).chunks()) parts.push(part);
+    for await (const part of takeBackup(store, 'cluster', systemClock)) parts.push(part);
     const restored = (await restore(Buffer.concat(parts))).machine;
     expect(restored.leases().map(({ id }) => new LeaseIds(restored).toExternal(id))).to.deep.equal([WIDE]);
   });
