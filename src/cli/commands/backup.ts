@@ -40,15 +40,17 @@ export function addBackup(program: Command, finish: Finish): void {
 }
 
 async function runBackup(file: string, flags: BackupFlags): Promise<number> {
-  const bytes = await withDirectors(flags, (directors, answerMs) => fetchBackup(directors, answerMs, flags.timeout));
+  const { bytes, omitted } = await withDirectors(flags, (directors, answerMs) =>
+    fetchBackup(directors, answerMs, flags.timeout),
+  );
   const header = verifyBackup(bytes);
   await writeAtomically(file, bytes);
-  if (flags.json) printJson({ file, sizeBytes: bytes.length, ...header });
-  else print(describe(file, bytes.length, header));
+  if (flags.json) printJson({ file, sizeBytes: bytes.length, ...header, omittedGroups: omitted });
+  else print(describe(file, bytes.length, header, omitted));
   return EXIT_OK;
 }
 
-async function fetchBackup(directors: DirectorClient, answerMs: number, timeoutMs: number): Promise<Buffer> {
+async function fetchBackup(directors: DirectorClient, answerMs: number, timeoutMs: number) {
   const { address, status } = directorFor(await askDirectors(directors, GRACE_MS.any, answerMs), undefined);
   const progress = new ProgressLine();
   const chunks: Uint8Array[] = [];
@@ -65,11 +67,13 @@ async function fetchBackup(directors: DirectorClient, answerMs: number, timeoutM
   } finally {
     progress.end();
   }
-  return Buffer.concat(chunks, sizeBytes);
+  const omitted = status.groups.filter(({ id }) => id !== 0).map(({ name }) => name);
+  return { bytes: Buffer.concat(chunks, sizeBytes), omitted };
 }
 
-function describe(file: string, sizeBytes: number, { revision, clusterId }: BackupHeader): string {
-  return `wrote ${file}: ${formatBytes(sizeBytes)}, revision ${revision} of cluster ${clusterId}, verified`;
+function describe(file: string, sizeBytes: number, { revision, clusterId }: BackupHeader, omitted: string[]): string {
+  const note = omitted.length === 0 ? '' : `; it omits the custom state machines ${omitted.join(', ')}`;
+  return `wrote ${file}: ${formatBytes(sizeBytes)}, revision ${revision} of cluster ${clusterId}, verified${note}`;
 }
 
 interface RestoreFlags extends CommonFlags, JsonFlags {
