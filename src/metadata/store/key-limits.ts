@@ -85,6 +85,9 @@ export class KeyLimits {
     if (prefix.startsWith(RESERVED_PREFIX) || key.length > LIMITS.kvKeyBytesMax) {
       throw RpcError.of('INPUT_INVALID', 'no user key can begin with this prefix');
     }
+    if (limit !== undefined && prefix.endsWith('*')) {
+      throw RpcError.of('INPUT_INVALID', 'a limit covers all keys that begin with its prefix; omit the trailing *');
+    }
     const { records } = this.records;
     if (limit !== undefined && records.size >= LIMITS.kvKeyLimitsMax && !records.has(keyOfText(prefix))) {
       throw RpcError.of('INPUT_INVALID', `there are ${LIMITS.kvKeyLimitsMax} limits, and no more are allowed`);

@@ -78,6 +78,13 @@ describe('a size limit for the metadata keys under a prefix', () => {
     expect([limits.isEmpty, outcome(put('shop/4', 5_000))]).to.deep.equal([true, 'accepted']);
   });
 
+  it('cannot be set for a pattern, which would limit nothing, but can be removed from one', async () => {
+    const error = await limits.set('shop/*', { keysMax: 1 }).catch((thrown: unknown) => thrown);
+    expect(error).to.include({ reason: 'INPUT_INVALID' });
+    await limits.set('shop/*', undefined);
+    expect(limits.isEmpty).to.equal(true);
+  });
+
   it('counts accepted writes that have not been executed, but none of them forever', async () => {
     apply(put('a', 99));
     await limits.set('', { bytesMax: 1_000 });
