@@ -2,7 +2,7 @@ import type { AccessControl } from '../access/index.js';
 import { DirectorService } from '../admin/index.js';
 import {
   Backoff,
-  type FlotillaError,
+  FlotillaError,
   formatAddress,
   type NodeId,
   pause,
@@ -72,7 +72,7 @@ import type { ResumptionState } from './keys/resumption-state.js';
 import { TicketKeys } from './keys/ticket-keys.js';
 import { MemberAdmission } from './members/admission.js';
 import { DirectorAddresses } from './members/director-addresses.js';
-import { askForDirectors, DirectorSearch, type DirectorTarget } from './members/director-search.js';
+import { askForDirectors, askForStatus, DirectorSearch, type DirectorTarget } from './members/director-search.js';
 import { ClusterMembership } from './members/membership.js';
 import type { ClusterRecord, NodeRecordStore } from './node-record.js';
 import type { DirectorStorage, UserGroup } from './storage.js';
@@ -416,13 +416,24 @@ export class ClusterRuntime {
     while (!ending.aborted) {
       try {
         await this.access.inherit();
-        if (this.record !== undefined) await this.directory.publish(this.record);
+        if (this.record !== undefined) await this.directory.publish(this.record, (from) => this.mayMove(from));
         return;
       } catch (thrown) {
         runtime.logger.debug({ error: RpcError.from(thrown).message }, 'the access rules are not known yet');
         await pause(runtime.clock, INHERIT_RETRY_MS, ending);
       }
     }
+  }
+
+  /** Stops this director if it still runs at its previous address: two copies of a member could vote twice in a term. */
+  private async mayMove(from: SocketAddress): Promise<boolean> {
+    const { node, address, onFailed } = this.deps;
+    const other = await askForStatus(this.channels, { id: node, address: from }).catch(() => undefined);
+    // The previous address may lead to another cluster, or to this process.
+    if (other?.clusterId !== this.clusterId || other.address === formatAddress(address)) return true;
+    const message = `director ${node} is running at ${other.address} with a copy of this data directory; keep only that one`;
+    onFailed(new FlotillaError('DATA_DIR_LOCKED', message));
+    return false;
   }
 
   /** Adds the leader's time to metadata commands, including those forwarded by other directors. */

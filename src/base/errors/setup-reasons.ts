@@ -51,7 +51,7 @@ export const SETUP_REASONS = {
     remedy: 'install the package named in the message',
   }),
   DATA_DIR_LOCKED: setup({
-    meaning: 'another process uses the data directory',
+    meaning: 'another director runs with the data directory, or with a copy of it',
     remedy: 'stop it, or give each node a separate directory',
   }),
   DATA_DIR_FOREIGN: setup({

@@ -8,6 +8,7 @@ import {
   type Random,
   RpcError,
   type SocketAddress,
+  sameAddress,
 } from '../../base/index.js';
 import {
   type Comparison,
@@ -101,8 +102,10 @@ export class DirectorDirectory {
    * Publishes the record of this director, unless the directory has it already. Retries until that succeeds or the
    * directory is closed, because a director that starts may have to wait for the others. Of several records the last
    * one wins, however long the earlier ones take.
+   *
+   * @param mayMove decides whether the record may replace one with another address
    */
-  async publish(self: DirectorRecord): Promise<void> {
+  async publish(self: DirectorRecord, mayMove: (from: SocketAddress) => Promise<boolean>): Promise<void> {
     const { metadata, reconnect, logger } = this.deps;
     const key = DIRECTORS_PREFIX + self.id;
     this.own = self;
@@ -110,8 +113,9 @@ export class DirectorDirectory {
     while (!this.ended.signal.aborted) {
       try {
         await metadata.group.readBarrier('linearizable');
-        const value = encodeDirector(this.own);
         const known = this.watched.records.get(self.id);
+        if (known !== undefined && !sameAddress(known.address, self.address) && !(await mayMove(known.address))) return;
+        const value = encodeDirector(this.own);
         if (known !== undefined && encodeDirector(known) === value) return;
         await metadata.execute({ type: 'put', key, value: Buffer.from(value), lease: 0, returnPrevious: false });
         return;

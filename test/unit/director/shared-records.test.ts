@@ -35,7 +35,10 @@ class Director {
 
   publish(port = 7_401): Promise<void> {
     const address = { host: '127.0.0.1', port };
-    return this.directors.publish({ id: this.id, address, bulkPort: port + 1, version: '1', commandLevel: 2 });
+    return this.directors.publish(
+      { id: this.id, address, bulkPort: port + 1, version: '1', commandLevel: 2 },
+      async () => true,
+    );
   }
 }
 
