@@ -97,7 +97,7 @@ export function rejectUnknownOptions(options: object, known: readonly string[], 
 /** The rules of common options. Strings are accepted, since values often come from environment variables or URLs. */
 export const OPTION = {
   /** May be negative, like the time left until an expired deadline. */
-  duration: { expected: DURATION_FORMS, parse: (value) => unlessNaN(parseDuration(value)) },
+  duration: { expected: DURATION_FORMS, parse: readDuration },
   count: {
     expected: 'a whole number from 0',
     parse: (value) => {
@@ -133,8 +133,10 @@ function isSignal(value: unknown): boolean {
   );
 }
 
-function unlessNaN(value: number): number | undefined {
-  return Number.isNaN(value) ? undefined : value;
+/** Negative zero is a budget that is spent, as from `context.remainingMs()`. It must not pass for 0, which can mean no limit. */
+function readDuration(value: unknown): number | undefined {
+  const durationMs = Object.is(value, -0) ? Number.EPSILON : parseDuration(value);
+  return Number.isNaN(durationMs) ? undefined : durationMs;
 }
 
 function formatValue(value: unknown): string {
