@@ -1,6 +1,6 @@
 import { Piscina } from 'piscina';
 import { Cluster, implement, inProcesses, inThreads, silentLogger } from '../../src/index.js';
-import { type CallContext, type Implementation, ServerCall, type UntypedHandler } from '../../src/rpc/index.js';
+import { type CallContext, callOf, type Implementation, ServerCall, type UntypedHandler } from '../../src/rpc/index.js';
 import { systemClock } from '../../src/system/index.js';
 import { HandlerPools } from '../../src/worker/index.js';
 import type { BenchOptions } from '../harness/arguments.js';
@@ -85,14 +85,14 @@ async function start(system: string, context: () => CallContext): Promise<Measur
 
 /** Returns a factory of contexts like that of a real call, so that the pool pays for each member that it makes them create. */
 async function realContext(): Promise<() => CallContext> {
-  let seen = {};
+  let seen: CallContext | undefined;
   const echo = (_: unknown, context: CallContext): void => {
     seen = context;
   };
   await using cluster = await Cluster.local({ workers: 1, services: [implement(Task, { echo })] });
   await (await cluster.client()).service(Task).echo(null);
-  const { calls, served } = seen as Record<string, never>;
-  return () => new ServerCall(calls as never, served as never, 1, 'data', 30_000, undefined);
+  const { connectionCalls, served } = callOf(seen) as ServerCall;
+  return () => new ServerCall(connectionCalls, served, 1, 'data', 30_000, undefined).context;
 }
 
 async function medianUs(pool: MeasuredPool, input: unknown, durationMs: number): Promise<number> {

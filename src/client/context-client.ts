@@ -26,8 +26,7 @@ declare module '../rpc/service.js' {
     /**
      * Calls other services and uses the cluster's metadata with this node's certificate. Its operations end with the
      * handler's own call, at the deadline or on cancellation, except those that cancel or remove a job. Workers need
-     * permissions for them (`flotilla access set`). A worker's first nested call needs a director, unless the worker
-     * has opened `worker.client()` before.
+     * permissions for them (`flotilla access set`).
      */
     readonly client: ContextClient;
   }
@@ -165,9 +164,9 @@ export class ContextClient implements Caller<ClusterCallOptions> {
 
   /** @throws RpcError `INPUT_INVALID` */
   private within(options: ClusterCallOptions | undefined): ClusterCallOptions {
-    const { context } = this;
-    const checked = Object.assign(CALL_OPTIONS.read(options), { context });
-    const [before, own] = [context.headers[CHAIN_HEADER], (context as ChainedContext).holder?.turnId];
+    const given = CALL_OPTIONS.read(options);
+    const checked = Object.assign(given, { context: given.context ?? this.context });
+    const [before, own] = [this.context.headers[CHAIN_HEADER], (this.context as ChainedContext).holder?.turnId];
     if (before === undefined && own === undefined) return checked;
     const chain = before === undefined || own === undefined ? (before ?? own) : `${before},${own}`;
     return Object.assign(checked, { headers: { ...checked.headers, [CHAIN_HEADER]: chain } });

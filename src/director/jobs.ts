@@ -6,9 +6,9 @@ import type { Metric } from '../observability/index.js';
 import {
   type CallContext,
   CallingPeer,
+  callOf,
   type Implementation,
   methodRef,
-  ServerCall,
   type UntypedHandler,
 } from '../rpc/index.js';
 import type { DirectorCalls } from './director-calls.js';
@@ -40,14 +40,14 @@ export class DirectorJobs {
     handlers.forward = (input, context) => {
       const request = forwardedRequest(input, context);
       // Otherwise all clients of a follower would share the slots of its certificate.
-      if (context instanceof ServerCall) context.chargeTo(request.peer.fingerprint);
+      callOf(context)?.chargeTo?.(request.peer.fingerprint);
       return this.serve(request, context);
     };
     handlers.forwardWork = (input, context) => {
       const request = forwardedRequest(input, context);
       // The request has a slot of its worker at the follower. The polls of thousands of workers must not also take the
       // slots that the follower needs here for proposals and renewals.
-      if (context instanceof ServerCall) context.setWaiting(true);
+      callOf(context)?.setWaiting?.(true);
       return this.serve(request, context);
     };
     this.service = { service: JobService, handlers };

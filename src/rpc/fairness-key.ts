@@ -1,6 +1,6 @@
 import type { ClusterCallOptions } from './caller.js';
 import { USER_HEADER } from './headers.js';
-import { withPropagatedHeaders } from './propagation.js';
+import { type PropagatingContext, withPropagatedHeaders } from './propagation.js';
 import type { CallContext } from './service.js';
 
 /** The header that carries the fairness key of a call. Handlers see it as `context.fairnessKey`. */
@@ -14,14 +14,9 @@ export const NO_KEY = '';
  * key on, because it could wait for its own `concurrencyPerKey`.
  */
 export function fairnessKeyOf(method: string, options: ClusterCallOptions | undefined): string {
-  const context: ServedContext | undefined = options?.context;
-  const callsItself = context?.method === method || context?.served?.earlierNames?.includes(method);
+  const context: (CallContext & PropagatingContext) | undefined = options?.context;
+  const callsItself = context?.method === method || context?.earlierNames?.includes(method);
   return options?.fairnessKey ?? (callsItself ? undefined : context?.fairnessKey) ?? NO_KEY;
-}
-
-/** The field of a `ServerCall` that is needed here. A test's context lacks it. */
-interface ServedContext extends CallContext {
-  readonly served?: { readonly earlierNames?: readonly string[] };
 }
 
 /** The headers of a call as they are sent: with its key, and those that it inherits from its context. */

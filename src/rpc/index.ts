@@ -77,17 +77,24 @@ export { type PropagatingContext, withPropagatedHeaders } from './propagation.js
 export { QueueBudget } from './queue-budget.js';
 export { type BackoffOptions, backoffMs, RetryBudget } from './retry.js';
 export { RootContext } from './server/async-context.js';
+export {
+  callOf,
+  jobCallOf,
+  outputOf,
+  queueTimerOf,
+  remainingMs,
+  revocationOf,
+  throwIfRevoked,
+} from './server/call-context.js';
 export { declaredError } from './server/declared-error.js';
-export { LogScope } from './server/failure-log.js';
 export { asRejection, isHandlerFailure, withPublicDetail } from './server/handler-error.js';
 export { HandlerOutput } from './server/handler-output.js';
 export { isRejectionOf, sortKeys } from './server/input-digest.js';
-export { type JobCall, jobCallOf } from './server/job-call.js';
+export type { JobCall } from './server/job-call.js';
 export type { LocalCall, LocalReceiver } from './server/local-call.js';
 export { LocalCalls, type LocalRequest } from './server/local-calls.js';
 export type { ServerCounters, ServerLimits, ServerOptions } from './server/options.js';
-export { type QueueTimer, queueTimerOf } from './server/queue-timer.js';
-export { revocationOf, throwIfRevoked } from './server/revocation.js';
+export type { QueueTimer } from './server/queue-timer.js';
 // The public subclass has the plain name. The package's bundle would number one of two classes with the same name.
 export { CompleteRpcServer as RpcServer } from './server/rpc-server.js';
 export { ServerCall } from './server/server-call.js';

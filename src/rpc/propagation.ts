@@ -8,6 +8,8 @@ import type { CallContext, Headers } from './service.js';
 export interface PropagatingContext extends Pick<CallContext, 'headers'> {
   /** The names in lower case, from the options of the node that serves the call. */
   readonly propagateHeaders?: readonly string[] | undefined;
+  /** Those of the method, by which a nested call of the same method is recognised. */
+  readonly earlierNames?: readonly string[] | undefined;
 }
 
 /** Adds the headers that follow `context` to the explicit ones of a call, which take precedence. */

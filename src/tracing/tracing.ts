@@ -8,11 +8,11 @@ import {
   type ClientInvoke,
   type ClientRequest,
   type ClusterCallOptions,
-  HandlerOutput,
+  callOf,
   isRedirect,
-  LogScope,
   MessageSource,
   type MethodRef,
+  outputOf,
   type UntypedHandler,
 } from '../rpc/index.js';
 
@@ -107,7 +107,7 @@ function traceServer(api: OpenTelemetry, next: UntypedHandler, method: MethodRef
     };
     const span = new CallSpan(api, parent, method, api.SpanKind.SERVER, attributes, isServerFault);
     call.values.set(HANDLER_CONTEXT, span.context);
-    const scope = LogScope.of(call);
+    const scope = callOf(call)?.logScope;
     const { traceId } = span.span.spanContext();
     if (scope !== undefined && api.isValidTraceId(traceId)) scope.traceId = traceId;
     return span;
@@ -117,7 +117,7 @@ function traceServer(api: OpenTelemetry, next: UntypedHandler, method: MethodRef
     return (input, call) =>
       streamWithin(
         () => begin(call),
-        () => HandlerOutput.of(call).open(next(input, call)),
+        () => outputOf(call).open(next(input, call)),
       );
   }
   return (input, call) => {

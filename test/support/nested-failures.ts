@@ -3,6 +3,7 @@ import * as v from 'valibot';
 import { defineActor } from '../../src/actors/index.js';
 import type { RpcCode, RpcReason } from '../../src/base/index.js';
 import {
+  type BatchContext,
   batched,
   bidiStream,
   type CallContext,
@@ -48,7 +49,7 @@ export const Shop = defineService('shop', {
   bidiStream: bidiStream<Order, null>(),
 });
 
-type Context = Pick<CallContext, 'client'>;
+type Context = CallContext | BatchContext;
 
 interface Failure {
   /** What the outer caller gets. */
@@ -59,8 +60,21 @@ interface Failure {
 const BUSY = ['UNAVAILABLE', 'APPLICATION'] as const;
 const INVALID = ['INVALID_ARGUMENT', 'INPUT_INVALID'] as const;
 
-/** Each operation fails with `maybeExecuted: false`. */
+/** Each error has `maybeExecuted: false`, although the handler has not stated that. */
 export const FAILURES = {
+  'its own demand': {
+    error: ['PERMISSION_DENIED', 'FORBIDDEN'],
+    run: async (context) => ('calls' in context ? context.calls[0]! : context).peer.demand('secret'),
+  },
+  'its own INPUT_INVALID': { error: INVALID, run: () => Promise.reject(RpcError.of('INPUT_INVALID', 'no')) },
+  'its own error after a failed call': {
+    error: ['PERMISSION_DENIED', 'FORBIDDEN'],
+    run: ({ client }) =>
+      client
+        .service(Stock)
+        .checked(-1)
+        .catch((cause) => Promise.reject(RpcError.of('FORBIDDEN', 'no', { cause }))),
+  },
   'a rejected call': { error: BUSY, run: ({ client }) => client.service(Stock).busy(null) },
   'a copy of its error': {
     error: BUSY,
@@ -132,15 +146,6 @@ export const FAILURES = {
 /** Errors that a handler creates to reject its own call. */
 export const REJECTIONS = {
   'its own retryable error': { error: BUSY, run: () => Promise.reject(busyError()) },
-  'its own INPUT_INVALID': { error: INVALID, run: () => Promise.reject(RpcError.of('INPUT_INVALID', 'no')) },
-  'its own error after a failed call': {
-    error: ['PERMISSION_DENIED', 'FORBIDDEN'],
-    run: ({ client }) =>
-      client
-        .service(Stock)
-        .checked(-1)
-        .catch((cause) => Promise.reject(RpcError.of('FORBIDDEN', 'no', { cause }))),
-  },
 } satisfies Record<string, Failure>;
 
 /** Has an effect, and then fails. */

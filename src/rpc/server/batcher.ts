@@ -1,5 +1,4 @@
 import {
-  type Clock,
   type Deferred,
   deferred,
   isError,
@@ -14,11 +13,10 @@ import {
 import { expiredError } from '../overload/errors.js';
 import type { AnyMethod, BatchContext, BatchSettings, CallContext, UntypedHandler } from '../service.js';
 import { RootContext } from './async-context.js';
+import { type ContextHost, createContext, jobCallOf, queueTimerOf, revocationOf } from './call-context.js';
 import { asRejection } from './handler-error.js';
-import { type JobCall, jobCallOf } from './job-call.js';
+import type { JobCall } from './job-call.js';
 import { MethodCapacity, type SlotPool } from './method-slots.js';
-import { queueTimerOf } from './queue-timer.js';
-import { isRevocationOfBatch, markBatch, revocationOf } from './revocation.js';
 
 /**
  * Collects the calls of a batched method, and runs its handler once per batch. A batch takes one slot of the pool from its
@@ -201,7 +199,7 @@ export class Batcher extends MethodCapacity {
       stopQueueTimers(members);
       answer(members, await (abandoned === undefined ? outputs : Promise.race([outputs, abandoned])));
     } catch (error) {
-      if (isRevocationOfBatch(error)) this.requeue(members);
+      if (revocations.has(error as object)) this.requeue(members);
       else for (const { result } of members) result.reject(error);
     }
     this.lastDurationMs = clock.nowMs() - startedMs;
@@ -229,9 +227,7 @@ export class Batcher extends MethodCapacity {
   }
 }
 
-export interface BatchHost {
-  readonly clock: Clock;
-  readonly clientFor: (context: CallContext) => CallContext['client'];
+export interface BatchHost extends ContextHost {
   /** Called when a batch has released its slot. */
   readonly onFree: () => void;
 }
@@ -294,9 +290,8 @@ function answer(members: readonly Member[], outputs: unknown): void {
 }
 
 /** It is also a whole `CallContext`, so that nested calls and the pool's threads treat a batch like one call. */
-function batchContext(members: readonly Member[], { clock, clientFor }: BatchHost): BatchContext & CallContext {
+function batchContext(members: readonly Member[], host: BatchHost): BatchContext & CallContext {
   const calls = members.map(({ context }) => context);
-  markBatch(calls);
   const controller = new AbortController();
   let left = members.length;
   for (const member of members) {
@@ -305,31 +300,32 @@ function batchContext(members: readonly Member[], { clock, clientFor }: BatchHos
     };
   }
   const lastMs = Math.max(...calls.map((call) => call.deadline ?? Number.POSITIVE_INFINITY));
-  const deadline = Number.isFinite(lastMs) ? lastMs : undefined;
   const { method, remote } = calls[0] as CallContext;
   let drainSignal: AbortSignal | undefined;
-  return {
-    calls,
+  const context = createContext({
+    host,
     method,
     peer: NO_PEER,
     remote,
-    deadline,
+    deadline: Number.isFinite(lastMs) ? lastMs : undefined,
     signal: controller.signal,
     headers: {},
     values: new Map(),
     unsentBytes: 0,
     earlyData: calls.some(({ earlyData }) => earlyData),
-    remainingMs: () => (deadline === undefined ? undefined : Math.max(0, deadline - clock.nowMs())),
     heartbeat: () => false,
     setHeader: perCallOnly,
     get drainSignal() {
       drainSignal ??= linkSignals(...calls.map((call) => call.drainSignal)).signal;
       return drainSignal;
     },
-    get client() {
-      return clientFor(this);
+    revocation() {
+      const error = calls.map(revocationOf).find((each) => each !== undefined);
+      if (error !== undefined) revocations.add(error);
+      return error;
     },
-  };
+  });
+  return Object.assign(context, { calls });
 }
 
 /** The types hide these parts of a batch's context, but a JavaScript handler could take one caller for all. */
@@ -346,4 +342,6 @@ const NO_PEER: CallContext['peer'] = {
   may: perCallOnly,
   demand: perCallOnly,
 };
+/** The errors of batches that were rejected before their handler, because of one call. The others can form a new batch. */
+const revocations = new WeakSet<object>();
 const TRANSIT_MS_MIN = 10;

@@ -1,6 +1,7 @@
 import { FlotillaError, type RpcCode, RpcError, type RpcErrorOptions } from '../../base/index.js';
 import { type DetailsOf, issuesOfDetails, type MethodErrors, schemaOfError } from '../declared-errors.js';
 import { describeIssue, plainIssue } from '../schema-issues.js';
+import { runSchema } from './schemas.js';
 
 /**
  * Like `new RpcError(code, message, options)`, but checks the code and the details against what the method declares with
@@ -24,7 +25,7 @@ export function declaredError<D extends MethodErrors, Code extends keyof D['decl
   if (schema === undefined) throw invalid(`the method does not declare the error ${code}`);
   // A gateway removes the details of the errors that it hides, so an error without any could be one of those.
   if (error.details === undefined) throw invalid(`the error ${code} needs the option details, at least {}`);
-  const issues = issuesOfDetails(schema, error.details)?.map(plainIssue);
+  const issues = runSchema(schema, () => issuesOfDetails(schema, error.details))?.map(plainIssue);
   if (issues === undefined) return error;
   throw invalid(`the details of the error ${code} do not match their schema: ${describeIssue(issues[0])}`);
 }

@@ -1,8 +1,5 @@
 import { AsyncResource } from 'node:async_hooks';
-import { types } from 'node:util';
 import { RpcError } from '../../base/index.js';
-import type { ServerInterceptor } from '../interceptor.js';
-import type { CallContext } from '../service.js';
 import type { CallStopper, StoppableCall } from './call-stopper.js';
 
 /** The `drainSignal` of each call whose handler has used it. A shared signal would keep the listeners of calls that have ended. */
@@ -45,17 +42,3 @@ export class DrainSignals<Call extends DrainedCall> {
 }
 
 export type DrainedCall = { readonly hasHandler: boolean; readonly isResumable: boolean };
-
-/** Restores `drainSignal` if an interceptor passes on `{ ...context }`, which lacks the accessors of the call's class. */
-export function keepingDrainSignal(interceptor: ServerInterceptor): ServerInterceptor {
-  return (next, method) =>
-    interceptor((input, context: CallContext & { readonly originalCall?: CallContext }) => {
-      // A proxy may forbid new or unknown properties.
-      const call = types.isProxy(context) ? undefined : context?.originalCall;
-      if (call !== undefined && call !== context && !Reflect.has(context, 'drainSignal')) {
-        const accessors = Object.getOwnPropertyDescriptor(Object.getPrototypeOf(call), 'drainSignal');
-        Reflect.defineProperty(context, 'drainSignal', accessors as PropertyDescriptor);
-      }
-      return next(input, context);
-    }, method);
-}

@@ -1,7 +1,6 @@
 import { AsyncResource } from 'node:async_hooks';
 import { randomBytes } from 'node:crypto';
 import { errorFields, type LoggedFailure, newFailureId } from '../../base/index.js';
-import type { ServerInterceptor } from '../interceptor.js';
 import type { CallContext } from '../service.js';
 import type { ServerOptions } from './options.js';
 
@@ -36,11 +35,15 @@ export class FailureLog {
 export interface FailedCall extends Pick<CallContext, 'method' | 'headers'> {
   readonly peer: Pick<CallContext['peer'], 'role' | 'id'>;
   readonly logScope?: LogScope | undefined;
+  readonly jobCall?: object | undefined;
+  readonly hasBegun?: boolean;
+  /** How often its interceptors have passed it to the handler. */
+  runs?: number;
 }
 
 /**
  * What the interceptors of a call contribute to its log entry. An exception is logged only after it has passed all of them, because
- * each may handle it, and by then it has left the async contexts that they have set. Copies of a call's context share this object.
+ * each may handle it, and by then it has left the async contexts that they have set.
  */
 export class LogScope {
   /** Set by `tracing()`, whose span may begin a new trace. */
@@ -49,30 +52,12 @@ export class LogScope {
   resource: AsyncResource | undefined = undefined;
   private depth = 0;
 
-  /** `undefined` for a context that an interceptor or a test has built. */
-  static of(context: (CallContext & Pick<FailedCall, 'logScope'>) | undefined): LogScope | undefined {
-    return context?.logScope;
-  }
-
   /** Synchronous interceptors return from the inside out, so only one of them pays for a capture. */
   capture(depth: number): void {
     if (depth < this.depth) return;
     this.depth = depth;
     this.resource = new AsyncResource('FlotillaHandler');
   }
-}
-
-/** Wraps the interceptor at position `depth`, so that the {@link LogScope} gets the async context in which it calls `next`. */
-export function capturingScope(interceptor: ServerInterceptor, depth: number): ServerInterceptor {
-  return (next, method) =>
-    interceptor((input, context) => {
-      try {
-        return next(input, context);
-      } finally {
-        // Afterwards, to include what the handler has stored with `enterWith`.
-        LogScope.of(context)?.capture(depth);
-      }
-    }, method);
 }
 
 /** https://www.w3.org/TR/trace-context/#traceparent-header */

@@ -25,17 +25,21 @@ export function outputError(thrown: unknown): RpcError {
  * only that the handler failed, and the id under which the log has the details.
  * The origin of the result tells a gateway whether to show its text.
  *
- * The result has `maybeExecuted: false` only if a layer has rejected the call before the handler (see {@link asRejection}), or if
- * the handler has created such an error itself. The error of an operation says nothing about what the handler did before it.
+ * Once a call has begun, the result has `maybeExecuted: false` only if a layer has rejected it before the handler (see
+ * {@link asRejection}), or if the application has stated that in an error of its own. The default of a reason, as in the error of
+ * `demand`, and the error of an operation say nothing about what the handler did before.
  */
 export function handlerError(thrown: unknown, call: FailedCall, log: FailureLog): RpcError {
   if (!(thrown instanceof RpcError)) return logException(thrown, call, log);
-  if (Object.hasOwn(thrown, REJECTION)) return thrown;
+  if (isRejection(thrown)) return (call.runs ?? 0) > 1 ? thrown.asMaybeExecuted() : thrown;
   // The framework's handlers forward requests, and track their own effects.
   if (call.method.startsWith(INTERNAL_PREFIX)) {
     const error = isOfDirector(thrown) ? thrown : withOuterReason(thrown);
     return error.reason === 'APPLICATION' ? withOrigin(error, originOfThrown(thrown)) : error;
   }
+  // No handler has run, so a schema can ask the caller for a retry. A job would be retried without a limit.
+  const isOwnReason = !isOperationError(thrown) && !isPublicReason(thrown.reason);
+  if (call.hasBegun === false && call.jobCall === undefined && isOwnReason && thrown.retryable) return thrown;
   if (isOfDirector(thrown)) return thrown.asMaybeExecuted();
   const origin = originOfThrown(thrown);
   // An operation has wrapped the exception, as an upload does with that of its source.
@@ -44,7 +48,8 @@ export function handlerError(thrown: unknown, call: FailedCall, log: FailureLog)
     return setOrigin(thrown.copy({ maybeExecuted: true, failureId, failedNode }, message), origin);
   }
   const outer = withOuterReason(thrown);
-  const error = isOperationError(outer) ? outer.asMaybeExecuted() : outer;
+  const isOfCall = !isOperationError(outer) && (outer.reason === 'APPLICATION' || call.hasBegun !== true);
+  const error = isOfCall ? outer : outer.asMaybeExecuted();
   return isPublicReason(error.reason) ? withOrigin(error, origin) : error;
 }
 
@@ -104,6 +109,10 @@ export function isHandlerFailure({ reason, code, message }: RpcError): boolean {
  */
 export function asRejection(error: RpcError): RpcError {
   return Object.defineProperty(error, REJECTION, { value: true });
+}
+
+export function isRejection(thrown: unknown): boolean {
+  return thrown instanceof RpcError && Object.hasOwn(thrown, REJECTION);
 }
 
 /** A registered symbol, because the layer and the server may come from different copies of the package. */

@@ -1,5 +1,4 @@
 import type { RpcError } from '../../base/index.js';
-import type { CallContext } from '../service.js';
 
 /** What the attempt of a durable job shares with the batcher or the pool that runs its handler. */
 export class JobCall {
@@ -43,9 +42,4 @@ export class JobCall {
     this.isQueued = false;
     this.hasStarted = true;
   }
-}
-
-/** `undefined` for a call from the network. */
-export function jobCallOf(context: CallContext & { readonly jobCall?: JobCall | undefined }): JobCall | undefined {
-  return context.jobCall;
 }

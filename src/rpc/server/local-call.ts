@@ -1,11 +1,11 @@
 import { pause, RpcError } from '../../base/index.js';
 import { NO_KEY } from '../fairness-key.js';
+import { throwIfRevoked } from './call-context.js';
 import type { ConnectionCalls } from './connection-calls.js';
 import { handlerError } from './handler-error.js';
 import { HandlerOutput } from './handler-output.js';
 import type { JobCall } from './job-call.js';
 import { recordEnd, recordStart } from './outcome.js';
-import { throwIfRevoked } from './revocation.js';
 import { checkInput, checkOutput } from './schemas.js';
 import type { ServerCall } from './server-call.js';
 
@@ -17,10 +17,6 @@ export class LocalCall {
   /** Settles when the handler has ended. */
   readonly ended: Promise<void>;
   readonly job: JobCall;
-  /** Whether the input was accepted, so that the interceptors and the handler were called. */
-  hasBegun = false;
-  /** Whether the generator of a stream has returned a value, which is not a message. */
-  hasReturnedValue = false;
   /** What the handler has thrown, before it was turned into the error for a caller. */
   thrown: unknown;
   private readonly calls: ConnectionCalls;
@@ -36,7 +32,13 @@ export class LocalCall {
     this.ended = calls.server.rootContext.run(() => this.run(input, receive));
   }
 
+  get hasBegun(): boolean {
+    return this.call.hasBegun;
+  }
+
   abort(reason: RpcError): void {
+    if (this.call.done) return;
+    recordEnd(this.call, 'stopped', reason);
     this.call.abort(reason);
     void this.call.handlerOutput?.close(reason);
   }
@@ -60,7 +62,6 @@ export class LocalCall {
   private release(): void {
     this.setParent(false);
     this.isReleased = true;
-    this.call.done = true;
     this.calls.finish(this.call);
   }
 
@@ -72,8 +73,8 @@ export class LocalCall {
       recordEnd(call, 'succeeded');
     } catch (thrown) {
       this.thrown = thrown;
-      const error = call.done ? RpcError.from(call.signal.reason) : handlerError(thrown, call, server.failureLog);
-      recordEnd(call, call.done ? 'stopped' : 'failed', error);
+      const error = call.abortReason ?? handlerError(thrown, call, server.failureLog);
+      recordEnd(call, 'failed', error);
       throw error;
     } finally {
       this.release();
@@ -82,23 +83,22 @@ export class LocalCall {
 
   private async execute(input: unknown, receive: LocalReceiver): Promise<void> {
     const { call } = this;
-    const { handler, definition } = call.served;
+    const { definition } = call.served;
     if (definition.kind !== 'unary' && definition.kind !== 'serverStream') {
       throw RpcError.of('INPUT_INVALID', `${call.method} takes a stream of messages`);
     }
     const checked = await checkInput(call, this.calls.server.failureLog, definition.input, input);
-    if (call.done) throw call.signal.reason;
-    throwIfRevoked(call);
-    this.hasBegun = true;
-    const output = await (definition.kind === 'unary' ? handler(checked, call) : this.readStream(checked, receive));
+    if (call.done) throw call.abortReason;
+    throwIfRevoked(call.context);
+    const output = await (definition.kind === 'unary' ? call.handle(checked) : this.readStream(checked, receive));
     // A handler that returns after its signal may have done only a part of its work.
-    if (call.done) throw call.signal.reason;
+    if (call.done) throw call.abortReason;
     if (definition.kind === 'unary') receive(await checkOutput(definition.output, output), false);
   }
 
   private async readStream(input: unknown, receive: LocalReceiver): Promise<void> {
     const { call } = this;
-    const { handler, definition } = call.served;
+    const { definition } = call.served;
     const { clock } = this.calls.server;
     let yieldedMs = clock.nowMs();
     const deliver = async (message: unknown): Promise<void> => {
@@ -109,8 +109,7 @@ export class LocalCall {
       yieldedMs = clock.nowMs();
     };
     call.handlerOutput = new HandlerOutput();
-    await call.handlerOutput.read(() => handler(input, call), deliver);
-    this.hasReturnedValue = call.handlerOutput.returned !== undefined;
+    await call.handlerOutput.read(() => call.handle(input), deliver);
   }
 }
 

@@ -20,13 +20,12 @@ import {
 import { SlotService } from '../slot-service.js';
 import type { Backlog } from './backlog.js';
 import { Batcher, type BatchHost } from './batcher.js';
-import { keepingDrainSignal } from './drain-signals.js';
-import { capturingScope } from './failure-log.js';
-import { HandlerOutput, startingInMicrotask } from './handler-output.js';
+import { callOf, contextOf, outputOf, throwIfRevoked } from './call-context.js';
+import { isRejection } from './handler-error.js';
+import { startingInMicrotask } from './handler-output.js';
 import type { MethodBacklog } from './method-backlog.js';
 import { MethodCapacity, type MethodSlots, SlotPool } from './method-slots.js';
 import type { ServerOptions } from './options.js';
-import { throwIfRevoked } from './revocation.js';
 
 /** A method that the server offers. */
 export interface ServedMethod {
@@ -203,24 +202,46 @@ function intercepted(
   ref: MethodRef,
 ): Pick<ServedMethod, 'handler' | 'isIntercepted'> {
   if (interceptors.length === 0) return { handler, isIntercepted: false };
-  const layers = interceptors.map(capturingScope).map(keepingDrainSignal);
-  return { handler: chainServer(layers, unlessAbandoned(handler), ref, adoptStream), isIntercepted: true };
+  const adopt = (result: unknown, context: CallContext): unknown => outputOf(context).adopt(result);
+  return { handler: chainServer(interceptors.map(layerOf), countingRuns(handler), ref, adopt), isIntercepted: true };
 }
 
-function adoptStream(result: unknown, context: CallContext): unknown {
-  return HandlerOutput.of(context).adopt(result);
+/** Completes the context that the interceptor at position `depth` passes on, and keeps its async context for the log. */
+function layerOf(interceptor: ServerInterceptor, depth: number): ServerInterceptor {
+  return (next, method) =>
+    interceptor((input, context) => {
+      try {
+        return next(input, contextOf(context));
+      } finally {
+        // Afterwards, to include what the handler has stored with `enterWith`.
+        callOf(context)?.logScope?.capture(depth);
+      }
+    }, method);
 }
 
-/** Wraps a handler that an asynchronous interceptor or schema may reach after a deadline, a cancellation or a revocation. */
-export function unlessAbandoned(handler: UntypedHandler): UntypedHandler {
+/** An interceptor may call `next` several times, and a rejection then says nothing about the other runs. */
+function countingRuns(handler: UntypedHandler): UntypedHandler {
   return (input, context) => {
-    // An interceptor may have passed on a copy of the context without its methods.
-    const call: (Partial<CallContext> & { readonly abortReason?: unknown }) | undefined = context;
-    if (call?.abortReason !== undefined) throw call.abortReason;
-    if (call?.remainingMs?.() === 0) throw expiredError();
-    if (call !== undefined) throwIfRevoked(context);
-    return handler(input, context);
+    const call = callOf(context);
+    if (call?.runs === undefined) return handler(input, context);
+    call.runs += 1;
+    try {
+      throwIfAbandoned(context);
+      return handler(input, context);
+    } catch (error) {
+      // A redirect stays one, however often an interceptor retries it.
+      if (call.runs === 1 && isRejection(error)) call.runs = 0;
+      throw error;
+    }
   };
+}
+
+/** An asynchronous interceptor or schema may reach the handler after a deadline, a cancellation or a revocation. */
+export function throwIfAbandoned(context: CallContext): void {
+  const reason = callOf(context)?.abortReason;
+  if (reason !== undefined) throw reason;
+  if (context.remainingMs() === 0) throw expiredError();
+  throwIfRevoked(context);
 }
 
 /** Methods with the same `slotGroup` share the slots of the first of them. */

@@ -15,10 +15,10 @@ export function recordStart(call: ServerCall): void {
   counters[STARTED[call.trafficClass]]++;
 }
 
-/** Counts and audits the end of a call. Only its first ending counts. The duration defaults to the time since its start. */
+/** Ends a call, and counts and audits that. Only its first ending counts. The duration defaults to the time since its start. */
 export function recordEnd(call: ServerCall, ending: Ending, error?: RpcError, handlerMs?: number): void {
-  if (call.isEndRecorded) return;
-  call.isEndRecorded = true;
+  if (call.done) return;
+  call.done = true;
   const { server } = call.connectionCalls;
   const durationMs = handlerMs ?? server.clock.nowMs() - call.startedMs;
   if (error === undefined) {

@@ -1,6 +1,5 @@
 import { type Clock, RpcError, type Timer } from '../../base/index.js';
 import { queueTimeoutError } from '../queue-budget.js';
-import type { CallContext } from '../service.js';
 import { QUEUE_TIMEOUT_FEATURE } from '../wire/hello.js';
 
 /**
@@ -108,13 +107,6 @@ interface QueueTimerHost {
   readonly server: { readonly clock: Clock };
   supports(feature: string): boolean;
   stop(callId: number, error: RpcError): void;
-}
-
-/** `undefined` for a call without a limit. */
-export function queueTimerOf(
-  context: CallContext & { readonly queueTimer?: QueueTimer | undefined },
-): QueueTimer | undefined {
-  return context.queueTimer;
 }
 
 /** @throws RpcError `INPUT_INVALID` */

@@ -3,6 +3,7 @@ import type { Connection, ConnectionHandler, TrafficClass } from '../../transpor
 import { type AccessPolicy, ALLOW_ALL } from '../access-policy.js';
 import { IdleWaiters } from '../idle-waiters.js';
 import { ClassLatency } from '../latency.js';
+import type { CallContext } from '../service.js';
 import { unreadyError } from '../unready.js';
 import { AbandonedHandlers } from './abandoned-handlers.js';
 import { RootContext } from './async-context.js';
@@ -322,6 +323,10 @@ function namesThatFit(names: readonly string[]): string[] {
   });
 }
 
-function noClient(): never {
-  throw clusterError('FAILED_PRECONDITION', 'this server belongs to no cluster, so its handlers have no client');
+/** Only its use fails, because a copy of a context reads `client` too. */
+function noClient(): CallContext['client'] {
+  const fail = (): never => {
+    throw clusterError('FAILED_PRECONDITION', 'this server belongs to no cluster, so its handlers have no client');
+  };
+  return new Proxy({} as CallContext['client'], { get: fail });
 }

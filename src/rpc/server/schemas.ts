@@ -1,18 +1,12 @@
 /** Runs the schemas of a method. They are application code, so whatever they throw must pass `handlerError`. */
-import {
-  isOperationError,
-  isPromise,
-  isPublicReason,
-  RpcError,
-  schemaMismatch,
-  setOrigin,
-  setRejectedInput,
-} from '../../base/index.js';
+import { promiseHooks } from 'node:v8';
+import { isPromise, RpcError, schemaMismatch, setOrigin, setRejectedInput } from '../../base/index.js';
 import { describeIssue, plainIssue } from '../schema-issues.js';
 import type { AnyMethod } from '../service.js';
 import type { FailedCall, FailureLog } from './failure-log.js';
-import { asRejection, handlerError } from './handler-error.js';
+import { handlerError } from './handler-error.js';
 import { rejectionDigest } from './input-digest.js';
+import { boundCopies } from './schema-copies.js';
 
 /**
  * Returns the input for the handler, or a promise of it.
@@ -20,41 +14,49 @@ import { rejectionDigest } from './input-digest.js';
  * @param number the position of the message in a stream, from 1
  * @throws RpcError `INPUT_INVALID` with `details.issues`
  */
-export function checkInput(call: Call, log: FailureLog, schema: Schema, message: unknown, number?: number): unknown {
+export function checkInput(
+  call: Call,
+  log: FailureLog,
+  schema: Schema | undefined,
+  message: unknown,
+  number?: number,
+): unknown {
   if (schema === undefined) return message;
-  // The messages of a stream need a synchronous result.
-  const result = number === undefined ? validate(schema, message) : schema['~standard'].validate(message);
+  const result = boundCopies(message, () => validate(schema, message, number !== undefined));
   return isPromise(result) ? awaitInput(call, log, result, message) : unwrapInput(result, message, number);
 }
 
 /** @throws RpcError `OUTPUT_INVALID` with `details.issues` */
-export function checkOutput(schema: Schema, message: unknown): unknown {
+export function checkOutput(schema: Schema | undefined, message: unknown): unknown {
   if (schema === undefined) return message;
-  const result = validate(schema, message);
+  const result = boundCopies(message, () => validate(schema, message, false));
   return isPromise(result) ? result.then(unwrapOutput) : unwrapOutput(result);
 }
 
-/** The caller's error for what a stream's input schema has thrown. An `RpcError` that the schema has created stays as it is. */
-export function streamSchemaError(thrown: unknown, call: Call, log: FailureLog): RpcError {
-  return thrown instanceof RpcError && !isOperationError(thrown) ? thrown : handlerError(thrown, call, log);
-}
-
-/** Throws what a unary call's schema has thrown. No handler has run, so the schema can ask for a retry, as that of a stream can. */
-export function throwUnarySchemaError(thrown: unknown): never {
-  const isOwn = thrown instanceof RpcError && !isOperationError(thrown) && !isPublicReason(thrown.reason);
-  throw isOwn && thrown.retryable ? asRejection(thrown.copy({})) : thrown;
-}
-
 /**
- * zod first tries a schema synchronously, and drops the promise of an asynchronous refinement, whose rejection then ends the
- * process. So a zod schema that has turned out to be asynchronous is run through zod's own interface.
+ * Runs `check`, which uses `schema`. zod drops the promises of asynchronous refinements, as when it first tries a schema
+ * synchronously, and their rejections would end the process. Parsing every message asynchronously would avoid only some of them,
+ * and would let calls overtake each other.
  */
-function validate(schema: NonNullable<Schema>, message: unknown): SchemaResult | Promise<SchemaResult> {
-  if (asynchronous.has(schema)) {
-    const parsed = (schema as unknown as ZodSchema).safeParseAsync(message);
+export function runSchema<Result>(schema: Schema, check: () => Result): Result {
+  if (schema['~standard'].vendor !== 'zod') return check();
+  const promises: Promise<unknown>[] = [];
+  const stop = promiseHooks.onInit((promise) => promises.push(promise));
+  try {
+    return check();
+  } finally {
+    stop();
+    for (const promise of promises) promise.catch(() => undefined);
+  }
+}
+
+/** A zod schema that has turned out to be asynchronous skips the synchronous try, which would run its refinements twice. */
+function validate(schema: Schema, message: unknown, mustBeSynchronous: boolean): SchemaResult | Promise<SchemaResult> {
+  if (!mustBeSynchronous && asynchronous.has(schema)) {
+    const parsed = runSchema(schema, () => (schema as unknown as ZodSchema).safeParseAsync(message));
     return parsed.then(({ data, error }) => (error === undefined ? { value: data } : { issues: error.issues }));
   }
-  const result = schema['~standard'].validate(message);
+  const result = runSchema(schema, () => schema['~standard'].validate(message));
   if (!isPromise(result) || !isOfZod(schema)) return result;
   // zod also returns a promise if a synchronous refinement throws.
   return result.then((settled) => {
@@ -64,7 +66,7 @@ function validate(schema: NonNullable<Schema>, message: unknown): SchemaResult |
 }
 
 /** False for an object that copies or inherits from a zod schema, because its `validate` may check more. */
-function isOfZod(schema: NonNullable<Schema>): boolean {
+function isOfZod(schema: Schema): boolean {
   const isInstance = schema.constructor !== Object && Object.getPrototypeOf(schema) === schema.constructor?.prototype;
   return isInstance && schema['~standard'].vendor === 'zod' && 'safeParseAsync' in schema;
 }
@@ -105,8 +107,8 @@ function mismatch(found: NonNullable<SchemaResult['issues']>, which: 'input' | '
 }
 
 type Call = FailedCall & { readonly done?: boolean };
-type Schema = AnyMethod['input'];
-type SchemaResult = Awaited<ReturnType<NonNullable<Schema>['~standard']['validate']>>;
+type Schema = NonNullable<AnyMethod['input']>;
+type SchemaResult = Awaited<ReturnType<Schema['~standard']['validate']>>;
 
 interface ZodSchema {
   safeParseAsync(value: unknown): Promise<{ data?: unknown; error?: { issues: NonNullable<SchemaResult['issues']> } }>;

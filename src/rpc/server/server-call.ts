@@ -4,9 +4,11 @@ import type { TrafficClass } from '../../transport/index.js';
 import type { CallPeer } from '../access-policy.js';
 import { setReplyHeader } from '../headers.js';
 import type { CallContext, Headers } from '../service.js';
+import { type CallState, callOf, createContext } from './call-context.js';
 import type { CallOrigin, CallServer } from './call-server.js';
 import type { PeerCalls } from './call-slots.js';
 import { LogScope } from './failure-log.js';
+import { asRejection } from './handler-error.js';
 import type { HandlerOutput } from './handler-output.js';
 import type { Heartbeats } from './heartbeats.js';
 import type { JobCall } from './job-call.js';
@@ -14,11 +16,9 @@ import type { MethodCapacity } from './method-slots.js';
 import type { ServedMethod } from './method-table.js';
 import type { QueueTimer } from './queue-timer.js';
 
-/**
- * A call at the server, and the context of its handler. The parts that few handlers use (signal, values, reply headers)
- * are created at their first use.
- */
-export class ServerCall implements CallContext {
+/** The server's record of a call. The parts that few handlers use (signal, values, reply headers) are created at their first use. */
+export class ServerCall implements CallState {
+  readonly context = createContext(this);
   readonly served: ServedMethod;
   readonly callId: number;
   readonly trafficClass: TrafficClass;
@@ -48,10 +48,12 @@ export class ServerCall implements CallContext {
    */
   messageBytes = 0;
   countedBytes = 0;
-  /** Whether the metrics have counted its start, and its end. */
+  /** Whether the metrics have counted its start. */
   hasStarted = false;
-  isEndRecorded = false;
-  /** The call has been answered, or the caller has stopped waiting. */
+  /** Whether its input has passed its schema, and gone to the interceptors and the handler. */
+  hasBegun = false;
+  runs = 0;
+  /** Whether its outcome is decided. Only `recordEnd` sets it. */
   done = false;
   /** Why the caller has stopped waiting. */
   abortReason: RpcError | undefined = undefined;
@@ -73,10 +75,6 @@ export class ServerCall implements CallContext {
   onFinish: (() => void) | undefined = undefined;
   /** Set for a call with a stream whose client accepts heartbeats. */
   heartbeats: Heartbeats | undefined = undefined;
-  /** Makes it a `PropagatingContext`. Not a getter, which an interceptor's copy would lose. @internal */
-  readonly propagateHeaders: readonly string[] | undefined;
-  /** Leads from an interceptor's copy of the context back to the call. @internal */
-  readonly originalCall: ServerCall = this;
   /** Whether its caller continues the stream at another server. @internal */
   isResumable = false;
   /** Set once `drainSignal` has been read. @internal */
@@ -103,7 +101,6 @@ export class ServerCall implements CallContext {
     this.trafficClass = trafficClass;
     this.deadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : nowMs + timeoutMs;
     this.headers = headers ?? NO_HEADERS;
-    this.propagateHeaders = calls.server.limits.propagateHeaders;
     this.peer = calls.peer;
     this.startedMs = nowMs;
     this.earlyData = calls.origin.earlyData;
@@ -112,6 +109,18 @@ export class ServerCall implements CallContext {
 
   get method(): string {
     return this.served.name;
+  }
+
+  get host(): CallServer {
+    return this.connectionCalls.server;
+  }
+
+  get propagateHeaders(): readonly string[] | undefined {
+    return this.host.limits.propagateHeaders;
+  }
+
+  get earlierNames(): readonly string[] {
+    return this.served.earlierNames;
   }
 
   /** The headers that are sent with an error. Those of internal methods describe a reply. */
@@ -132,50 +141,46 @@ export class ServerCall implements CallContext {
     return unsentBytes + peerCalls.compressedBytes;
   }
 
-  get client(): CallContext['client'] {
-    return this.connectionCalls.server.clientFor(this);
-  }
-
   get deadline(): number | undefined {
     return this.deadlineMs === Number.POSITIVE_INFINITY ? undefined : this.deadlineMs;
   }
 
   get signal(): AbortSignal {
-    const call = this.originalCall;
-    if (call.controller === undefined) {
-      call.controller = new AbortController();
-      call.signalScope = new AsyncResource('FlotillaSignal');
-      if (call.abortReason !== undefined) call.controller.abort(call.abortReason);
+    if (this.controller === undefined) {
+      this.controller = new AbortController();
+      this.signalScope = new AsyncResource('FlotillaSignal');
+      if (this.abortReason !== undefined) this.controller.abort(this.abortReason);
     }
-    return call.controller.signal;
+    return this.controller.signal;
   }
 
   get drainSignal(): AbortSignal {
-    const call = this.originalCall;
-    call.usedDrainSignal ??= call.connectionCalls.server.drainSignals.create(call);
-    return call.usedDrainSignal;
-  }
-
-  /** An interceptor may assign a signal of its own. */
-  set drainSignal(value: AbortSignal) {
-    Object.defineProperty(this, 'drainSignal', { value, writable: true, enumerable: true, configurable: true });
+    this.usedDrainSignal ??= this.host.drainSignals.create(this);
+    return this.usedDrainSignal;
   }
 
   get values(): Map<unknown, unknown> {
-    const call = this.originalCall;
-    call.contextValues ??= new Map();
-    return call.contextValues;
+    this.contextValues ??= new Map();
+    return this.contextValues;
   }
 
-  remainingMs(): number | undefined {
-    if (this.deadlineMs === Number.POSITIVE_INFINITY) return undefined;
-    return Math.max(0, this.deadlineMs - this.connectionCalls.server.clock.nowMs());
+  /** Passes a valid input to the interceptors and the handler. */
+  handle(input: unknown): unknown {
+    this.hasBegun = true;
+    return this.served.handler(input, this.context);
+  }
+
+  revocation(): RpcError | undefined {
+    const error =
+      this.connectionCalls.accessError(this.served.right) ??
+      this.jobCall?.accessError?.() ??
+      this.queueTimer?.overdueError();
+    return error === undefined ? undefined : asRejection(error);
   }
 
   setHeader(name: string, value: string): void {
-    const call = this.originalCall;
-    call.replyHeaders ??= {};
-    setReplyHeader(call.replyHeaders, name.toLowerCase(), value);
+    this.replyHeaders ??= {};
+    setReplyHeader(this.replyHeaders, name.toLowerCase(), value);
   }
 
   heartbeat(intervalMs: number): boolean {
@@ -200,8 +205,7 @@ export class ServerCall implements CallContext {
 
   /** Notifies the handler that the caller has stopped waiting. */
   abort(reason: RpcError): void {
-    if (this.done) return;
-    this.done = true;
+    if (this.abortReason !== undefined) return;
     this.abortReason = reason;
     this.queueTimer?.close();
     this.signalScope?.runInAsyncScope(() => this.controller?.abort(reason));
@@ -216,9 +220,9 @@ export class ServerCall implements CallContext {
    * @internal
    */
   static onAbort(context: CallContext, listener: () => void): () => void {
-    // An interceptor may have derived a context with another signal.
-    const isOriginal = Object.getPrototypeOf(context) === ServerCall.prototype && !Object.hasOwn(context, 'signal');
-    const call = context as ServerCall;
+    const call = callOf(context);
+    // An interceptor may have given the context another signal.
+    const isOriginal = call instanceof ServerCall && call.context === context && !Object.hasOwn(context, 'signal');
     if (isOriginal && !call.done && call.abortListener === undefined) {
       call.abortListener = listener;
       return () => {
@@ -238,6 +242,7 @@ interface CallConnection {
   readonly peer: CallPeer;
   readonly peerCalls: PeerCalls;
   readonly unsentBytes: number;
+  accessError(permission: string | undefined): RpcError | undefined;
   setWaiting(call: ServerCall, isWaiting: boolean): void;
   chargeTo(call: ServerCall, fingerprint: string): void;
   reportForbidden(method: string, error: RpcError): void;

@@ -17,11 +17,12 @@ import { movedError } from '../moved.js';
 import { expiredError, isShed, overloaded } from '../overload/errors.js';
 import type { AnyMethod, MethodKind } from '../service.js';
 import { writeErrorBody } from '../wire/error-writer.js';
-import { beginFrame, endFrame, FLAG, FRAME, streamLengthMax, UNDECIDED_CLASS, writeEmptyFrame } from '../wire/frame.js';
+import { beginFrame, endFrame, FRAME, streamLengthMax, UNDECIDED_CLASS, writeEmptyFrame } from '../wire/frame.js';
 import { type FrameFault, type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
 import { readCallHead } from '../wire/head-reader.js';
 import { ACCEPT_FEATURE, HEARTBEAT_FEATURE } from '../wire/hello.js';
 import { admit } from './admission.js';
+import { throwIfRevoked } from './call-context.js';
 import type { StoppableCall } from './call-stopper.js';
 import type { ConnectionCalls } from './connection-calls.js';
 import { backlogFor, DeferredCall } from './deferred-call.js';
@@ -29,10 +30,9 @@ import { endedByCaller, handlerError, outputError } from './handler-error.js';
 import { HandlerOutput } from './handler-output.js';
 import type { Heartbeats } from './heartbeats.js';
 import { writeHeadersOf } from './lane.js';
-import { missingRequestCheck } from './missing-request.js';
 import { type Ending, recordEnd } from './outcome.js';
-import { throwIfRevoked } from './revocation.js';
-import { checkInput, checkOutput, streamSchemaError } from './schemas.js';
+import { checkRequestFlags } from './request-flags.js';
+import { checkInput, checkOutput } from './schemas.js';
 import type { ServerCall } from './server-call.js';
 import { StreamInput } from './stream-input.js';
 import { checkAndHandle } from './unary-calls.js';
@@ -66,8 +66,6 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   private positions: { input?: unknown } | undefined;
   /** Set while the handler runs. */
   private execution: Promise<void> | undefined;
-  /** Set if the method has a request, but the caller knows of none. */
-  private checkForRequest: ((message: unknown) => void) | undefined;
   private receivedBytes = 0;
   private receivedMessages = 0;
   private started = false;
@@ -210,6 +208,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     const call = admit(this.calls, readCallHead(flags, bytes, start, end), callId, this.trafficClass);
     const { served } = call;
     try {
+      checkRequestFlags(served, flags);
       if (served.isOfUsers) this.calls.takeStream(call);
       if (peerCalls.withoutMessage >= server.limits.callsPerPeerMax) {
         throw overloaded(
@@ -256,10 +255,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       window.require(LIMITS.streamWindowBytesMin);
       if (this.calls.supports(ACCEPT_FEATURE)) this.sendAccepted(call);
     };
-    const hasRequest = served.definition.streamRequest !== undefined;
-    if (hasRequest && (flags & FLAG.NO_REQUEST) !== 0)
-      this.checkForRequest = missingRequestCheck(served, (flags & FLAG.CHUNKS) !== 0);
-    if (hasRequest)
+    if (served.definition.streamRequest !== undefined)
       window.require(1); // The handler needs one message in order to start.
     else this.start(call, kind, queue);
   }
@@ -292,7 +288,6 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
         : this.inputs.decode(flags, bytes, start, end);
     if (this.positions !== undefined)
       this.positions.input = readPayload(flags, bytes, start, end, this.calls.server.limits.messageBytesMax);
-    this.checkForRequest?.(message);
     if (!this.started) {
       this.inputs?.window.require(0);
       this.inputs?.window.onRead(sizeBytes);
@@ -316,7 +311,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     const timer = clock.setTimer(0, () => this.rejectMessage(RpcError.of('INPUT_INVALID', message)));
     checked.catch((thrown: unknown) => {
       timer.cancel();
-      if (!call.done) this.rejectMessage(streamSchemaError(thrown, call, failureLog));
+      if (!call.done) this.rejectMessage(handlerError(thrown, call, failureLog));
     });
   }
 
@@ -334,7 +329,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     this.started = true;
     checked.then(
       (request) => (this.answered ? this.finish() : this.startOrDefer(call, request)),
-      (thrown: unknown) => this.rejectUnstarted(call.abortReason ?? streamSchemaError(thrown, call, failureLog)),
+      (thrown: unknown) => this.rejectUnstarted(call.abortReason ?? handlerError(thrown, call, failureLog)),
     );
   }
 
@@ -345,7 +340,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     try {
       return rootContext.run(() => checkInput(call, failureLog, schema, message, number));
     } catch (thrown) {
-      throw streamSchemaError(thrown, call, failureLog);
+      throw handlerError(thrown, call, failureLog);
     }
   }
 
@@ -364,7 +359,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       call.setWaiting(true);
       const reject = (error: RpcError): void => this.rejectUnstarted(error);
       server.backlog.add(backlog, new DeferredCall(calls, call, call.messageBytes, { start, reject }));
-    } else if (call.remainingMs() === 0) {
+    } else if (call.deadlineMs <= server.clock.nowMs()) {
       // The message has arrived after its head, and a busy event loop delays the timer of the deadline.
       this.rejectUnstarted(expiredError(), 'shed');
     } else start();
@@ -466,7 +461,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
 
   /** Notifies the handler that its call has ended, and closes the streams that it has returned. */
   private abortHandler(call: ServerCall, error: RpcError): void {
-    if (call.done) return;
+    if (call.abortReason !== undefined) return;
     call.abort(error);
     const closed = call.handlerOutput?.close(error);
     // Only the streams of the application have a permission.
@@ -495,12 +490,12 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   }
 
   private callHandler(call: ServerCall, input: unknown): unknown {
-    const { handler, isInternal, definition } = call.served;
+    const { isInternal, definition } = call.served;
     const { clock, backlog } = this.calls.server;
     // The caller decides how long after the head its message arrives.
-    throwIfRevoked(call);
+    throwIfRevoked(call.context);
     const beforeMs = clock.nowMs();
-    const output = definition.kind === 'unary' ? checkAndHandle(call, input) : handler(input, call);
+    const output = definition.kind === 'unary' ? checkAndHandle(call, input) : call.handle(input);
     if (!isInternal) backlog.onHandlerReturned(clock.nowMs() - beforeMs);
     return output;
   }
@@ -551,7 +546,6 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   private answerEnd(call: ServerCall): void {
     if (this.answered) return;
     this.answered = true;
-    call.done = true;
     this.calls.forget(call.callId, this);
     recordEnd(call, 'succeeded');
     const load = this.calls.reportLoad();

@@ -15,9 +15,9 @@ import { handlerError, outputError } from './handler-error.js';
 import { bodyBytes, type ServerLane } from './lane.js';
 import { LargeReply } from './large-reply.js';
 import type { MethodBacklog } from './method-backlog.js';
-import { unlessAbandoned } from './method-table.js';
+import { throwIfAbandoned } from './method-table.js';
 import { recordEnd, recordStart } from './outcome.js';
-import { checkInput, checkOutput, throwUnarySchemaError } from './schemas.js';
+import { checkInput, checkOutput } from './schemas.js';
 import type { ServerCall } from './server-call.js';
 
 /** Runs the unary calls that arrive on a connection's lanes and answers each exactly once. */
@@ -57,6 +57,7 @@ export class UnaryCalls {
   /** The message stays encoded while the call waits, which bounds its memory and makes shedding cheap. */
   private defer(backlog: MethodBacklog, lane: ServerLane, call: ServerCall, flags: number, message: Buffer): void {
     const { calls } = this;
+    let isAnswered = false;
     const waiting: DeferredOutcome & StoppableCall = {
       call,
       deadlineMs: call.deadlineMs,
@@ -66,17 +67,17 @@ export class UnaryCalls {
       },
       reject: (error) => {
         calls.forget(call.callId, waiting);
-        if (deferred.isAwaited()) this.answerError(lane, call, error);
-        else calls.finish(call);
+        if (isAnswered || calls.closed) calls.finish(call);
+        else this.answerError(lane, call, error);
+        isAnswered = true;
       },
       stop: (error) => {
         recordEnd(call, 'stopped', error);
         waiting.reject(error.reason === 'DEADLINE' ? expiredError() : error);
       },
     };
-    const deferred = new DeferredCall(calls, call, message.length, waiting);
     calls.watch(call.callId, waiting);
-    calls.server.backlog.add(backlog, deferred);
+    calls.server.backlog.add(backlog, new DeferredCall(calls, call, message.length, waiting));
   }
 
   private start(lane: ServerLane, call: ServerCall, flags: number, bytes: Buffer, start: number, end: number): void {
@@ -210,13 +211,11 @@ export class UnaryCalls {
       this.answerError(lane, call, outputError(thrown));
       return;
     }
-    call.done = true;
     recordEnd(call, 'succeeded', undefined, call.durationMs);
   }
 
   private answerError(lane: ServerLane, call: ServerCall, error: RpcError): void {
     this.calls.finish(call);
-    call.done = true;
     recordEnd(call, 'failed', error, call.durationMs);
     lane.error(call.callId, this.calls.reportLoad(), error, this.calls.dialect, this.calls.isIdle, call.errorHeaders);
   }
@@ -226,8 +225,8 @@ export class UnaryCalls {
     // The client may use the id again as soon as the call is answered, even if the handler is still running.
     this.calls.forget(call.callId, stoppable);
     if (call.done) return;
-    call.abort(error);
     recordEnd(call, 'stopped', error);
+    call.abort(error);
     if (!this.calls.closed) lane.error(call.callId, this.calls.reportLoad(), error, this.calls.dialect, false);
   }
 }
@@ -261,17 +260,11 @@ class AsyncUnaryCall implements StoppableCall, Settle {
 
 /** Starts a unary call of any size: passes its request through its schema to its handler. */
 export function checkAndHandle(call: ServerCall, input: unknown): unknown {
-  const { definition, handler } = call.served;
   recordStart(call);
-  let checked: unknown;
-  try {
-    checked = checkInput(call, call.connectionCalls.server.failureLog, definition.input, input);
-  } catch (thrown) {
-    throwUnarySchemaError(thrown);
-  }
-  return isPromise(checked) ? handleLater(call, checked) : handler(checked, call);
-}
-
-function handleLater(call: ServerCall, checked: Promise<unknown>): Promise<unknown> {
-  return checked.then((value) => unlessAbandoned(call.served.handler)(value, call), throwUnarySchemaError);
+  const checked = checkInput(call, call.host.failureLog, call.served.definition.input, input);
+  if (!isPromise(checked)) return call.handle(checked);
+  return checked.then((value) => {
+    throwIfAbandoned(call.context);
+    return call.handle(value);
+  });
 }

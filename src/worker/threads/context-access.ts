@@ -19,7 +19,7 @@ export function contextFacts(context: CallContext & PropagatingContext): string 
   return JSON.stringify(facts);
 }
 
-export type ContextPart = 'context' | 'values' | 'peer' | 'signal' | 'drainSignal' | 'client' | 'calls';
+export type ContextPart = 'context' | 'keys' | 'values' | 'peer' | 'signal' | 'drainSignal' | 'client' | 'calls';
 
 /** Returns a part of the context of a call, or with `index`, of one call of a batch. */
 export type ContextAccess = (part: ContextPart, index?: number) => unknown;
@@ -32,6 +32,7 @@ export function contextAccess(own: CallContext, onNestedCall: OnNestedCall): Con
     const { calls } = own as CallContext & BatchContext;
     const context = index === undefined ? own : (calls[index] as CallContext);
     if (part === 'calls') return calls.map((call) => [contextFacts(call), call.remainingMs()]);
+    if (part === 'keys') return Object.keys(context);
     if (part === 'signal' || part === 'drainSignal') return context[part];
     if (part === 'client') return new ByReference(observed(context.client, onNestedCall));
     return new ByReference(part === 'context' ? context : context[part]);

@@ -1,3 +1,4 @@
+import { types } from 'node:util';
 import type { ContextClient } from '../../client/index.js';
 import {
   type CallContext,
@@ -14,9 +15,10 @@ import {
   type MethodRef,
   messagesOf,
   ownStream,
-  type Service,
+  remainingMs,
   serviceClient,
   withMessages,
+  withPropagatedHeaders,
 } from '../../rpc/index.js';
 import { systemClock } from '../../system/index.js';
 import type { CallChannel } from './call-channel.js';
@@ -27,11 +29,11 @@ import { PROXY } from './references.js';
 export function handlerContext(
   channel: CallChannel,
   facts: string,
-  remainingMs: number | undefined,
+  leftMs: number | undefined,
   isBatch: boolean,
   index?: number,
 ): CallContext {
-  const deadline = remainingMs === undefined ? undefined : systemClock.nowMs() + remainingMs;
+  const deadline = leftMs === undefined ? undefined : systemClock.nowMs() + leftMs;
   return new Proxy({ deadline } as CallContext, new LazyMembers(channel, facts, isBatch, index));
 }
 
@@ -68,7 +70,13 @@ class LazyMembers implements ProxyHandler<CallContext> {
   }
 
   ownKeys(context: CallContext): (string | symbol)[] {
-    for (const name of this.isBatch ? [...MEMBERS, 'calls'] : MEMBERS) this.get(context, name);
+    const take = (name: string | symbol) => Reflect.set(context, name, this.get(context, name));
+    try {
+      for (const name of MEMBERS) take(name);
+      for (const name of this.fetch<string[]>('keys')) take(name);
+    } catch {
+      // Nothing can be fetched once the call has ended, but a handler may still copy its context then.
+    }
     return Reflect.ownKeys(context);
   }
 
@@ -78,16 +86,15 @@ class LazyMembers implements ProxyHandler<CallContext> {
       case 'signal':
         return this.index === undefined ? channel.signal : this.fetch(name);
       case 'remainingMs':
-        return () => (deadline === undefined ? undefined : Math.max(0, deadline - systemClock.nowMs()));
+        return () => remainingMs(deadline, systemClock);
       case 'client':
         return threadClient(this.fetch<ContextClient>(name), { clock: systemClock, ended: channel.signal });
       case 'drainSignal':
-        return this.fetchDrainSignal();
       case 'values':
         return this.fetch(name);
       case 'calls':
-        return this.fetch<[string, number | undefined][]>(name).map(([facts, remainingMs], index) =>
-          handlerContext(channel, facts, remainingMs, false, index),
+        return this.fetch<[string, number | undefined][]>(name).map(([facts, leftMs], index) =>
+          handlerContext(channel, facts, leftMs, false, index),
         );
     }
     this.facts ??= JSON.parse(this.json) as ContextFacts;
@@ -95,15 +102,6 @@ class LazyMembers implements ProxyHandler<CallContext> {
     const may = (permission: string) => this.fetch<CallPeer>(name).may(permission);
     const demand = (permission: string) => this.fetch<CallPeer>(name).demand(permission);
     return { may, demand, ...this.facts.peer };
-  }
-
-  /** Nothing can be fetched once the call has ended, but a handler may still copy its context then. */
-  private fetchDrainSignal(): AbortSignal | undefined {
-    try {
-      return this.fetch('drainSignal');
-    } catch {
-      return undefined;
-    }
   }
 
   private fetch<Part>(part: ContextPart): Part {
@@ -114,28 +112,39 @@ class LazyMembers implements ProxyHandler<CallContext> {
 /** Schemas and synchronous generators cannot be passed to the main thread, so typed clients are created here. */
 function threadClient(client: ContextClient, lifetime: CallerLifetime): ContextClient {
   // The methods of a proxy are bound to it.
-  const { unary, serverStream, clientStream, bidiStream } = client;
+  const { unary, serverStream, clientStream, bidiStream, callWorker, callAllWorkers } = client;
   const caller: Caller<ClusterCallOptions> = {
-    unary: async (method, input, options) => await unary(withoutSchemas(method), input, options),
+    unary: async (method, input, options) => await unary(withoutSchemas(method), input, withoutCopy(options)),
     serverStream: (method, input, options = {}) =>
       replies(lifetime, { method, input, options }, (owned) =>
-        serverStream(withoutSchemas(method), input, owned.options),
+        serverStream(withoutSchemas(method), input, withoutCopy(owned.options)),
       ),
     clientStream: async (method, input, options = {}) =>
       await ownStream(
         lifetime,
         { method, input, options },
-        async (owned) => await clientStream(withoutSchemas(method), forMainThread(owned.input), owned.options),
+        async (owned) =>
+          await clientStream(withoutSchemas(method), forMainThread(owned.input), withoutCopy(owned.options)),
       ),
     bidiStream: (method, input, options = {}) =>
       replies(lifetime, { method, input, options }, (owned) =>
-        bidiStream(withoutSchemas(method), forMainThread(owned.input), owned.options),
+        bidiStream(withoutSchemas(method), forMainThread(owned.input), withoutCopy(owned.options)),
       ),
   };
-  return Object.defineProperties(
-    client,
-    Object.getOwnPropertyDescriptors({ ...caller, service: (service: Service) => serviceClient(service, caller) }),
-  );
+  const own: Partial<ContextClient> = {
+    service: (service) => serviceClient(service, caller),
+    callWorker: (method, input, filter, options) => callWorker(method, input, filter, withoutCopy(options)),
+    callAllWorkers: (method, input, filter, options) => callAllWorkers(method, input, filter, withoutCopy(options)),
+  };
+  return Object.defineProperties(client, Object.getOwnPropertyDescriptors({ ...caller, ...own }));
+}
+
+/** A handler's copy of its context cannot be passed to the main thread, so the options take over what the copy may have changed. */
+function withoutCopy(given: ClusterCallOptions | undefined): ClusterCallOptions | undefined {
+  if (given?.context == null || types.isProxy(given.context)) return given;
+  const { context, ...options } = given;
+  const signal = AbortSignal.any([context.signal, options.signal ?? context.signal]);
+  return { ...options, signal, headers: withPropagatedHeaders(context, options.headers) };
 }
 
 /** The functions of an actor method cannot be passed either, so its calls find their owner like calls by name. */
@@ -188,4 +197,4 @@ const FACTS: (keyof ContextFacts)[] = [
   'propagateHeaders',
   'peer',
 ];
-const MEMBERS = new Set<string | symbol>([...FACTS, 'signal', 'drainSignal', 'remainingMs', 'client', 'values']);
+const MEMBERS = new Set<string | symbol>([...FACTS, 'signal', 'remainingMs', 'client', 'values', 'drainSignal']);

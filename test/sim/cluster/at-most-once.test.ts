@@ -14,6 +14,7 @@ import {
   Worker,
 } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
+import { asRejection } from '../../../src/rpc/index.js';
 import { grantToWorkers } from '../../../src/worker/index.js';
 import { loadJobRunner } from '../../../src/worker/jobs.js';
 import { checkOptions } from '../../../src/worker/options.js';
@@ -32,12 +33,14 @@ const Cart = defineActor('cart', {
 const Extra = defineService('extra', {
   intercepted: unary<Order, null>(),
   relayed: unary<Order, null>(),
+  twice: unary<Order | null, null>(),
   /** Runs the test's script after its effect. */
   scripted: unary<Order, null>(),
 });
 
 /** Fails `extra.intercepted` after its handler, and nested calls with the header `breaker` before they are sent. */
 const interceptor: ServerInterceptor = (next, { name }) => {
+  if (name === 'extra.twice') return async (order, context) => (await next(order, context)) ?? next(null, context);
   if (name !== 'extra.intercepted') return next;
   return async (order, context) => {
     await next(order, context);
@@ -88,6 +91,11 @@ describe('a method that is not idempotent', () => {
   });
   const extra = implement(Extra, {
     intercepted: () => null,
+    twice(order, { client }) {
+      // As a pool does that has no runner.
+      if (order === null) throw asRejection(RpcError.of('DRAINING', 'not ready'));
+      return client.service(Stock).record(order.id);
+    },
     relayed: (order, context) => context.client.service(Shop).unary(order),
     async scripted({ id }, context) {
       await context.client.service(Stock).record(id);
@@ -184,8 +192,8 @@ describe('a method that is not idempotent', () => {
     });
   }
 
-  it('is not reported as executed if its handler demands a permission', async () => {
-    const error = await cluster.run(client.service(Stock).secret(null).catch(RpcError.from));
-    expect(error).to.include({ reason: 'FORBIDDEN', maybeExecuted: false });
+  it('runs once if an interceptor passes it on twice, and the second run is rejected', async () => {
+    const outcome = await outcomes.of((order) => cluster.run(client.service(Extra).twice(order)), 'a rejected call');
+    expect(outcome).to.include({ runs: 1, code: 'UNAVAILABLE', maybeExecuted: true });
   });
 });

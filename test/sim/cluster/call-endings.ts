@@ -17,7 +17,7 @@ import {
   withRequest,
 } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
-import { asRejection, type RpcServer, type ServerCall } from '../../../src/rpc/index.js';
+import { asRejection, callOf, type RpcServer, type ServerCall } from '../../../src/rpc/index.js';
 import { SendQueue } from '../../../src/rpc/messages/flow/send-queue.js';
 import { ConnectionCalls } from '../../../src/rpc/server/connection-calls.js';
 import { jobCluster } from '../jobs/job-cluster.js';
@@ -220,7 +220,7 @@ async function start() {
   });
   const Cart = defineActor('cart', { add: unary<unknown, unknown>(schemas) });
   const handle = (_input: unknown, context: CallContext): unknown => {
-    state.hadStream = (context as ServerCall).hasStream;
+    state.hadStream = (callOf(context) as ServerCall).hasStream;
     return state.event.handler?.(sleep, context) ?? 'done';
   };
 

@@ -1,6 +1,8 @@
+import { setImmediate } from 'node:timers/promises';
 import { expect } from 'chai';
 import { RpcError } from '../../../src/base/index.js';
-import { checkOutput } from '../../../src/rpc/server/schemas.js';
+import { declaredError, unary, withErrors } from '../../../src/index.js';
+import { checkInput, checkOutput } from '../../../src/rpc/server/schemas.js';
 
 class AsynchronousZodSchema {
   tries = 0;
@@ -18,6 +20,30 @@ describe('a zod schema with an asynchronous refinement', () => {
     expect(await checkOutput(schema, 'valid')).to.equal('valid');
     expect((await failureOf(checkOutput(schema, 'other'))).message).to.include('unknown id');
     expect(schema.tries).to.equal(1);
+  });
+
+  it('leaves no rejection unhandled, wherever it runs', async () => {
+    const refine = () => Promise.reject(new Error('no database'));
+    // Like zod, it drops the promise of its synchronous try.
+    const validate = () => {
+      void refine();
+      return refine();
+    };
+    const schema = { '~standard': { version: 1 as const, vendor: 'zod', validate } };
+    const unhandled: unknown[] = [];
+    const note = (error: unknown) => unhandled.push(error);
+    process.on('unhandledRejection', note);
+    try {
+      const checkMessage = (number?: number) => checkInput({} as never, undefined as never, schema, 'a', number);
+      for (const check of [() => checkMessage(), () => checkMessage(1), () => checkOutput(schema, 'a')])
+        expect((await failureOf(check())).message).to.equal('no database');
+      const method = withErrors(unary(), { NOT_FOUND: schema });
+      expect(() => declaredError(method, 'NOT_FOUND', 'no', { details: {} })).to.throw('must be synchronous');
+      await setImmediate();
+    } finally {
+      process.off('unhandledRejection', note);
+    }
+    expect(unhandled).to.deep.equal([]);
   });
 
   it('does not replace the checks of a schema that copies or inherits from it', async () => {

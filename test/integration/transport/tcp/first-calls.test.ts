@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import { expect } from 'chai';
 import { silentLogger } from '../../../../src/base/index.js';
 import { RpcChannel, RpcServer } from '../../../../src/node/standalone.js';
-import { defineService, implement, serviceClient, unary } from '../../../../src/rpc/index.js';
+import { callOf, defineService, implement, serviceClient, unary } from '../../../../src/rpc/index.js';
 import type { ServerCall } from '../../../../src/rpc/server/server-call.js';
 import { systemClock, systemRandom } from '../../../../src/system/index.js';
 import { until } from '../quic/support.js';
@@ -26,7 +26,7 @@ describe('the first calls over TCP', () => {
       implement(Probe, {
         classOf: (text, context) => {
           received.push(text);
-          return (context as ServerCall).trafficClass;
+          return (callOf(context) as ServerCall).trafficClass;
         },
       }),
     ];
