@@ -18,11 +18,9 @@ export function checkRequest(operation: JobOperation, input: unknown): CheckedRe
   if (success) return { operation, input: output } as CheckedRequest;
   const [{ path, message }] = issues;
   const field = String(path?.at(-1)?.key ?? 'the request');
-  throw RpcError.of('INPUT_INVALID', field === 'withStamps' ? OLD_CLIENT : `${field} ${message.slice(0, 200)}`);
+  throw RpcError.of('INPUT_INVALID', `${field} ${message.slice(0, 200)}`);
 }
 
-const OLD_CLIENT =
-  'this client is too old to submit jobs (it sends no withStamps): upgrade it to Flotilla 0.7.0 or later';
 const YEARS_100_MS = 100 * 365 * 86_400_000;
 
 function number(min: number, max: number, isWhole = false) {

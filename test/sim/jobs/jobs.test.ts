@@ -46,14 +46,10 @@ describe('a durable job', () => {
     expect(Number.parseInt(id.replace('-', '').slice(0, 12), 16)).to.be.within(beforeMs, Date.now());
   });
 
-  it('is rejected with the upgrade step if its client is too old to read stamps', async () => {
+  it('is rejected if its client cannot read stamps', async () => {
     const { client, work, run } = await jobCluster();
     const request = { method: 'work.once', jobs: [{ id: 'x', input: toBytes({}, 'input') }] };
-    await rejects(
-      run(directorsOf(client).submit(request as never)),
-      /upgrade it to Flotilla 0\.7\.0/,
-      'INVALID_ARGUMENT',
-    );
+    await rejects(run(directorsOf(client).submit(request as never)), /^withStamps /, 'INVALID_ARGUMENT');
     expect(await run(work.once.list())).to.deep.equal([]);
   });
 
