@@ -10,7 +10,7 @@ const Reports = defineService('reports', {
 const reports = implement(Reports, {
   async *build({ pages }, { signal }) {
     for (let page = 1; page <= pages; page++) yield await sleep(200, `page ${page}`, { signal });
-    yield 'report.pdf';
+    return 'report.pdf';
   },
 });
 
