@@ -157,4 +157,5 @@ export {
   SIZE_FORMS,
   type Size,
 } from './units.js';
+export { formatPath, hiddenData, type Path, unsendableKind, withArticle } from './unsendable.js';
 export { PACKAGE_VERSION } from './version.js';

@@ -7,6 +7,7 @@ import {
   isSchemaMismatch,
   LIMITS,
   loggedFailureOf,
+  messageOf,
   messageOrCause,
   ownMessage,
   RPC_CODES,
@@ -88,14 +89,15 @@ function nameOf(thrown: unknown): string {
   return typeof name === 'string' ? name : typeof thrown;
 }
 
-/** Details that the leader would reject are dropped. */
+/** Details that the leader would reject are replaced by `{ omitted }`, which gives the reason, as in a call. */
 function smallCopy(details: unknown): unknown {
   try {
+    const copy = fromBytes(toBytes(details, 'details'));
     // The arrays stand for the levels of the report around them.
-    const fits = detailsBytes([[[[[details]]]]]) <= LIMITS.jobDetailsBytesMax;
-    return fits ? fromBytes(toBytes(details, 'details')) : undefined;
-  } catch {
-    return undefined;
+    const fits = detailsBytes([[[[[copy]]]]]) <= LIMITS.jobDetailsBytesMax;
+    return fits ? copy : { omitted: `the details have more than ${LIMITS.jobDetailsBytesMax} bytes` };
+  } catch (thrown) {
+    return { omitted: clip(messageOf(thrown), LIMITS.jobErrorCharsMax) };
   }
 }
 

@@ -1,4 +1,4 @@
-import { brandClass, RpcError } from '../../base/index.js';
+import { brandClass, formatPath, type Path, RpcError, unsendableKind } from '../../base/index.js';
 import { isBytes } from '../../rpc/index.js';
 import { textOfKey } from '../protocol/key-text.js';
 import type { KeyValue } from '../protocol/key-value.js';
@@ -60,10 +60,26 @@ export function bytesOfValue(value: MetadataValue): Uint8Array {
 
 function stringify(value: unknown): string | undefined {
   try {
-    return JSON.stringify(value);
+    const json = JSON.stringify(value);
+    rejectLosses(value, []);
+    return json;
   } catch (error) {
     throw RpcError.of('KV_INVALID', `the value cannot be written as JSON: ${(error as Error).message}`, {
       cause: error,
     });
+  }
+}
+
+/** `JSON.stringify` would write `{}` for a `Map`, an `Error` or an instance with private fields, and `null` for `NaN`. */
+function rejectLosses(value: unknown, path: Path): void {
+  const { toJSON } = Object(value) as { toJSON?: unknown };
+  const json: unknown = typeof toJSON === 'function' ? toJSON.call(value) : value;
+  const isObject = typeof json === 'object' && json !== null;
+  let lost = isObject && !Array.isArray(json) ? unsendableKind(json) : undefined;
+  if (typeof json === 'number' && !Number.isFinite(json)) lost = String(json);
+  if (lost !== undefined) throw new TypeError(`${formatPath('json', path)} is ${lost}`);
+  if (!isObject) return;
+  for (const [key, item] of Array.isArray(json) ? json.entries() : Object.entries(json)) {
+    rejectLosses(item, [...path, key]);
   }
 }

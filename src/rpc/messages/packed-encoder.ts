@@ -1,4 +1,4 @@
-import { blocks, isDate, LIMITS, typeOf } from '../../base/index.js';
+import { blocks, hiddenData, isDate, LIMITS, typeOf } from '../../base/index.js';
 import type { EncodedMessage } from '../wire/captured-message.js';
 import { EncoderBlock } from '../wire/encoder-block.js';
 import { DIALECT, MARK } from '../wire/marks.js';
@@ -116,10 +116,13 @@ class PackedEncoder {
 
   private object(value: object, depth: number): boolean {
     if (Array.isArray(value)) return value.constructor === Array && this.array(value, depth);
-    if (isLiteral(value)) this.literals.push(value);
-    else if (isCopiedAsFields(value)) this.isPlain = false;
-    else return this.builtIn(value, depth);
-    return this.fields(value as Fields, depth);
+    const isInstance = !isLiteral(value);
+    if (isInstance && !isCopiedAsFields(value)) return this.builtIn(value, depth);
+    const keys = Object.keys(value);
+    if (!isInstance) this.literals.push(value);
+    else if (hiddenData(value, keys) === undefined) this.isPlain = false;
+    else return false;
+    return this.fields(value as Fields, keys, depth);
   }
 
   private builtIn(value: object, depth: number): boolean {
@@ -131,8 +134,7 @@ class PackedEncoder {
     return isMap && this.map(value as ReadonlyMap<unknown, unknown>, depth);
   }
 
-  private fields(object: Fields, depth: number): boolean {
-    const keys = Object.keys(object);
+  private fields(object: Fields, keys: readonly string[], depth: number): boolean {
     if (!this.addWeight(objectWeight(keys.length) + 2 * keys.length) || !this.shape(keys)) return false;
     // This loop is the fastest way to read the values. Its keys differ if one is inherited, or if a getter deletes one.
     let count = 0;

@@ -3,7 +3,18 @@
  * is first translated by {@link Translation}, which rejects what cannot be sent, with its path.
  */
 
-import { isDate, isError, LIMITS, operationError, type RpcError, typeOf } from '../../base/index.js';
+import {
+  formatPath,
+  isDate,
+  isError,
+  LIMITS,
+  operationError,
+  type Path,
+  type RpcError,
+  typeOf,
+  unsendableKind,
+  withArticle,
+} from '../../base/index.js';
 import {
   DIALECT,
   type Dialect,
@@ -46,7 +57,7 @@ export function isLiteral(value: object): boolean {
   return value.constructor === Object && (value as { [Symbol.toStringTag]?: string })[Symbol.toStringTag] === undefined;
 }
 
-/** Whether a {@link Translation} is certain to copy the fields of an object. */
+/** Whether a {@link Translation} is certain to copy the fields of an object that has no hidden data. */
 export function isCopiedAsFields(value: object): boolean {
   // An error of any realm has another type, but an object may also inherit from `Error.prototype`.
   if (Object.prototype.toString.call(value) !== '[object Object]' || ('message' in value && isError(value)))
@@ -72,7 +83,7 @@ export class Translation {
   /** The lowest dialect in which the message is sent without loss. */
   needs: Dialect = DIALECT.PLAIN;
   /** The path of the value that is being copied: keys and indices. */
-  private readonly path: (string | number)[] = [];
+  private readonly path: Path = [];
   private readonly name: string;
   private readonly dialect: Dialect;
   /** The largest container, for the error of a message that exceeds a limit. */
@@ -129,17 +140,14 @@ export class Translation {
     const type = typeOf(value);
     if (type === 'Set') return this.copySet(value as ReadonlySet<unknown>);
     if (ArrayBuffer.isView(value)) return this.copyView(value, type);
-    const unsendable = unsendableKind(value, type);
+    const unsendable = type === 'Map' ? undefined : unsendableKind(value, type);
     if (unsendable !== undefined) throw this.unsendable(unsendable);
     if ('toJSON' in value && typeof value.toJSON === 'function') {
       const json: unknown = value.toJSON();
       if (json !== value) return this.copy(json);
     }
     if (type === 'Map') return this.copyMap(value as ReadonlyMap<unknown, unknown>);
-    const keys = Object.keys(value);
-    // A `Blob` or `URLSearchParams`, for example, would arrive as an empty object.
-    if (keys.length === 0 && type !== 'Object') throw this.unsendable(withArticle(type));
-    return this.copyFields(value as Readonly<Record<string, unknown>>, keys);
+    return this.copyFields(value as Readonly<Record<string, unknown>>);
   }
 
   private copyView({ buffer, byteOffset, byteLength }: ArrayBufferView, type: string): unknown {
@@ -155,7 +163,8 @@ export class Translation {
     return isOfThisRealm(date) ? date : timestampOf(date.getTime());
   }
 
-  private copyFields(object: Readonly<Record<string, unknown>>, keys: readonly string[]): unknown {
+  private copyFields(object: Readonly<Record<string, unknown>>): unknown {
+    const keys = Object.keys(object);
     this.noteSize(keys.length, 'keys');
     const copy = new Map<unknown, unknown>();
     for (const key of keys) copy.set(this.copyString(key), this.copyAt(key, object[key]));
@@ -211,7 +220,8 @@ export class Translation {
   }
 
   private noteSize(size: number, unit: string): void {
-    if (size > this.largest.size) this.largest = { size, text: `${this.location()} has ${formatCount(size)} ${unit}` };
+    if (size > this.largest.size)
+      this.largest = { size, text: `${formatPath(this.name, this.path)} has ${formatCount(size)} ${unit}` };
   }
 
   private unsendable(kind: string): RpcError {
@@ -219,19 +229,9 @@ export class Translation {
   }
 
   private error(what: string): RpcError {
-    return operationError('INPUT_INVALID', `${this.location()} ${what}`);
-  }
-
-  private location(): string {
-    const steps = this.path.slice(0, STEPS_SHOWN_MAX).map((key) => {
-      if (typeof key === 'number') return `[${key}]`;
-      return /^[\p{L}_$][\p{L}\p{N}_$]*$/u.test(key) ? `.${key}` : `[${JSON.stringify(key)}]`;
-    });
-    return `${this.name}${steps.join('')}${this.path.length > STEPS_SHOWN_MAX ? '…' : ''}`;
+    return operationError('INPUT_INVALID', `${formatPath(this.name, this.path)} ${what}`);
   }
 }
-
-const STEPS_SHOWN_MAX = 10;
 
 /** Whether a value is a `Uint8Array` or a `Buffer`, of this or another realm. */
 export function isBytes(value: unknown): value is Uint8Array {
@@ -240,21 +240,6 @@ export function isBytes(value: unknown): value is Uint8Array {
 
 function isOfThisRealm(value: object): boolean {
   return value instanceof Object;
-}
-
-/** Names the kind of an object that can never be sent, whatever its fields; `undefined` for other objects. */
-function unsendableKind(value: object, type: string): string | undefined {
-  if (isError(value)) return 'an Error';
-  if (type === 'Promise') return 'a promise';
-  if (type === 'WeakMap' || type === 'WeakSet') return 'a weak collection';
-  if (type === 'RegExp' || type === 'ArrayBuffer') return withArticle(type);
-  if (type === 'String' || type === 'Number' || type === 'Boolean') return `a boxed ${type}`;
-  if (Symbol.asyncIterator in value || ('next' in value && Symbol.iterator in value)) return 'an iterator';
-  return undefined;
-}
-
-function withArticle(type: string): string {
-  return `${/^[AEIO]/.test(type) ? 'an' : 'a'} ${type}`;
 }
 
 export function formatCount(count: number): string {

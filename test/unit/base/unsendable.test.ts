@@ -1,0 +1,76 @@
+import { parse } from 'node:querystring';
+import { runInNewContext } from 'node:vm';
+import { expect } from 'chai';
+import { fromBytes, toBytes } from '../../../src/jobs/protocol/messages.js';
+import { bytesOfValue } from '../../../src/metadata/client/entry.js';
+import { DIALECT } from '../../../src/rpc/wire/marks.js';
+import { received, sent } from '../rpc/messages/packed/codec.js';
+
+const ENCODERS: Record<string, (message: object) => unknown> = {
+  'the packed format': (message) => received(sent(message)),
+  MessagePack: (message) => received(sent(message, DIALECT.TYPED_ARRAYS)),
+  'a stored message': (message) => fromBytes(toBytes(message, 'input')),
+  'the JSON of a key': (json) => JSON.parse(Buffer.from(bytesOfValue({ json })).toString()),
+};
+
+/** By their source, which the compiler must not change. */
+const REJECTED: Record<string, string> = {
+  'new (class Money { #cents = 5; get cents() { return this.#cents; } })': 'Money with private fields',
+  'new (class Order { id = 1; #total = 5; total() { return this.#total; } })': 'Order with private fields',
+  'new (class Sub extends (class { #é = 5; é() { return this.#é; } }) { id = 1; })': 'Sub with private fields',
+  'new (class Compiled { id = 1; get n() { return __classPrivateFieldGet(this, _n, "f"); } })': 'private fields',
+  'new (class Getters { get cents() { return 5; } })': 'Getters with no enumerable fields',
+  'new (class Keyed { [Symbol.for("n")] = 5; n() {} })': 'Keyed with no enumerable fields',
+  'new WeakMap': 'a weak collection',
+  'new WeakRef({})': 'a WeakRef',
+  'Promise.resolve()': 'a promise',
+  'new Headers({ a: "b" })': 'a Headers',
+  'new URLSearchParams("a=b")': 'an? URLSearchParams',
+  'new Blob(["a"])': 'a Blob',
+  'new String("a")': 'a boxed String',
+  'Object(Symbol())': 'a Symbol',
+  'new RangeError': 'an Error',
+  '/a/': 'a RegExp',
+  'new ArrayBuffer(1)': 'an ArrayBuffer',
+  'new DataView(new ArrayBuffer(1))': 'a DataView',
+  '[1].values()': 'an iterator',
+  '({ toJSON: () => [new WeakSet][0] })': 'a weak collection',
+};
+
+const ACCEPTED: Record<string, unknown> = {
+  'new (class { x = 1; get double() { return 2 * this.x; } })': { x: 1 },
+  'new (class { #cents = 5; toJSON() { return { cents: this.#cents }; } })': { cents: 5 },
+  'new (class { x = 1; #x = 2; x2() { return this.#x; } toJSON() { return this; } })': { x: 1 },
+  'new (class A { static #count = 0; x = A.#count; #check() {} run() { this.#check(); } })': { x: 0 },
+  'new (class Ping {})': {},
+  'Object.create(Object.create(null))': {},
+  'parse("")': {},
+  'new URL("https://a.example/")': 'https://a.example/',
+};
+
+const inThisRealm = (source: string): unknown => new Function('parse', `return ${source}`)(parse);
+
+describe('a value whose data is outside its enumerable fields', () => {
+  for (const [where, copy] of Object.entries(ENCODERS)) {
+    it(`is rejected with its path in ${where}`, () => {
+      for (const [source, kind] of Object.entries(REJECTED)) {
+        const message = { items: [inThisRealm(source)] };
+        expect(() => copy(message), source).to.throw(new RegExp(`items(\\[0\\] is|\\.0:) .*${kind}`));
+      }
+      const foreign = runInNewContext(Object.keys(REJECTED)[0] as string);
+      expect(() => copy({ foreign })).to.throw('private fields');
+    });
+
+    it(`is not confused with an instance that arrives whole in ${where}`, () => {
+      for (const [source, item] of Object.entries(ACCEPTED)) {
+        expect(copy({ item: inThisRealm(source) }), source).to.deep.equal({ item });
+      }
+    });
+  }
+
+  it('includes, in the JSON of a key, what only messages can hold', () => {
+    for (const item of [new Map([[1, 2]]), new Set([1]), new Float32Array(1), Number.NaN, Number.POSITIVE_INFINITY]) {
+      expect(() => bytesOfValue({ json: { item } }), String(item)).to.throw('json.item is ');
+    }
+  });
+});
