@@ -1,8 +1,8 @@
-import { deferred, describeThrown, RpcError } from '../../base/index.js';
+import { deferred, describeThrown, type Path, RpcError } from '../../base/index.js';
 import type { CallMessage, CallStart, Link } from './messages.js';
 import { isPlainValue, type OtherThread, type ProxyOperation, type Reference, References } from './references.js';
 import { activeTrace, withinTrace } from './trace.js';
-import { type Packed, pack, smallJson, Transferred, unpack } from './values.js';
+import { type Packed, pack, smallJson, unpack } from './values.js';
 
 interface PendingResult {
   resolve(value: unknown): void;
@@ -56,10 +56,9 @@ export class CallChannel implements OtherThread {
       this.link.post(wrap(json));
       return;
     }
-    const transfer = this.link.sharesMemory ? new Set<ArrayBuffer>() : undefined;
-    const describe = (item: object | symbol) =>
-      this.lazyReferences === undefined && isPlainValue(item) ? undefined : this.references.describe(item);
-    this.link.post(wrap(pack(value, describe, transfer)), transfer);
+    const describe = (item: object | symbol, path: Path) =>
+      this.lazyReferences === undefined && isPlainValue(item) ? undefined : this.references.describe(item, path);
+    this.link.post(wrap(pack(value, describe, this.link.sharesMemory)));
   }
 
   unpack(packed: Packed<Reference>): unknown {
@@ -75,14 +74,14 @@ export class CallChannel implements OtherThread {
   finishBatch(outputs: readonly unknown[]): void {
     const checked = (output: unknown): unknown => {
       try {
-        pack(output, this.references.describe, undefined);
+        pack(output, this.references.describe);
         return output;
       } catch (thrown) {
         return asOutputError(thrown);
       }
     };
     try {
-      this.post('resolve', CALL_ID, new Transferred(outputs));
+      this.post('resolve', CALL_ID, outputs);
     } catch {
       this.finish('resolve', outputs.map(checked));
     }

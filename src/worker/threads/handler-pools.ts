@@ -3,6 +3,7 @@ import {
   type CallContext,
   earlierNamesOf,
   type Implementation,
+  type Messages,
   type MethodDefinition,
   messagesOf,
   methodName,
@@ -16,7 +17,6 @@ import { handlerKind, type Implemented } from './messages.js';
 import { Pool, type PoolRuntime } from './pool.js';
 import { PooledCall } from './pooled-call.js';
 import { Reaper } from './reaper.js';
-import { Transferred } from './values.js';
 
 /** The pools of threads and processes of one worker. */
 export class HandlerPools {
@@ -128,9 +128,7 @@ function pooledHandler(pool: Pool, method: string, definition: MethodDefinition)
   const { kind } = definition;
   const hasOneInput = kind === 'unary' || kind === 'serverStream';
   const submit = (input: unknown, context: CallContext): PooledCall => {
-    const wrapped = hasOneInput
-      ? new Transferred(input)
-      : withMessages(input, Transferred.each(messagesOf(input) as AsyncIterable<unknown>));
+    const wrapped = hasOneInput ? input : withMessages(input, generatorOf(messagesOf(input)));
     return new PooledCall(pool, method, definition, wrapped, context);
   };
   if (kind === 'unary' || kind === 'clientStream') {
@@ -151,4 +149,9 @@ function pooledHandler(pool: Pool, method: string, definition: MethodDefinition)
       call.end();
     }
   };
+}
+
+/** The runner gets a proxy of every member of an object, so it gets a generator instead of the call's queue. */
+async function* generatorOf(messages: Messages): AsyncGenerator<unknown> {
+  yield* messages;
 }

@@ -98,7 +98,7 @@ export function inThreads(service: Service, module: URL | string, options: Threa
 
 /**
  * Like {@link inThreads}, with child processes. Use it for native addons: a crash fails only one call, and a handler can
- * be stopped in the middle of native code. Messages are always copied.
+ * be stopped in the middle of native code.
  *
  * @throws FlotillaError `SERVICE_INVALID`, `OPTION_INVALID`
  */

@@ -60,9 +60,9 @@ export function handlerKind({ kind, batch, streamRequest }: MethodDefinition): s
 
 /** One end of the connection between a worker and a runner. */
 export interface Link<Message> {
-  /** True between threads, which can transfer and share buffers. */
-  readonly sharesMemory: boolean;
-  post(message: Message, transfer?: ReadonlySet<ArrayBuffer>): void;
+  /** True from a worker to a thread. A thread sends copies, because its next call could change an output before that is encoded. */
+  readonly sharesMemory?: boolean;
+  post(message: Message): void;
   /** Only in a runner: handles new messages without the event loop, after blocking for one if `waits` is true. */
   poll?(waits: boolean): void;
 }
@@ -78,19 +78,6 @@ export const PHASE = { running: 0, inspected: 1, exiting: 2 } as const;
 
 /** The key of the global symbol under which a thread offers `assess` of `prepareThreadExit` to its worker's inspector. */
 export const CAN_INTERRUPT = 'flotilla-rpc.can-interrupt';
-
-export function postToPort(
-  port: { postMessage(message: unknown, transfer?: ArrayBuffer[]): void },
-  message: unknown,
-  transfer?: Iterable<ArrayBuffer>,
-): void {
-  try {
-    port.postMessage(message, transfer && [...transfer]);
-  } catch {
-    // WebAssembly memory and some addon memory cannot be transferred, only copied.
-    port.postMessage(message);
-  }
-}
 
 /** Encodes a message for a pipe: its length, then its JSON if it has only simple items, or else its structured clone. */
 export function encodeFrame(message: readonly unknown[]): Buffer {

@@ -144,8 +144,7 @@ export class PooledCall implements RunningCall, TimedCall {
         context.remainingMs(),
       ]);
     } catch (error) {
-      // An input that was transferred to a crashed thread is gone.
-      this.fail(this.rejection ?? error);
+      this.fail(error);
     }
   }
 

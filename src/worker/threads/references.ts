@@ -1,5 +1,14 @@
 import { types } from 'node:util';
-import { isError, offAbort, onAbort, operationError, RpcError, typeOf } from '../../base/index.js';
+import {
+  formatPath,
+  isError,
+  offAbort,
+  onAbort,
+  operationError,
+  type Path,
+  RpcError,
+  typeOf,
+} from '../../base/index.js';
 import { MetadataEntry, MetadataLeadership, MetadataLease, MetadataLock, MetadataWatch } from '../../metadata/index.js';
 import { isReopenable, MessageSource, type Messages, reopenable } from '../../rpc/index.js';
 import { fromWire, isData, type PackedError, packError, toWire, unpackError } from './values.js';
@@ -83,7 +92,7 @@ export class References {
   }
 
   /** `undefined` for plain data. @throws RpcError `INPUT_INVALID` for a value that cannot be passed */
-  readonly describe = (value: object | symbol): Reference | undefined => {
+  readonly describe = (value: object | symbol, path: Path): Reference | undefined => {
     if (typeof value === 'symbol') return describeSymbol(value);
     const id = this.proxies.get(types.isProxy(value) ? Reflect.get(value, PROXY) : value);
     if (id !== undefined) return { kind: 'own', id };
@@ -101,7 +110,7 @@ export class References {
       return { kind: 'stream', id: this.expose((value as AsyncIterable<unknown>)[Symbol.asyncIterator]()) };
     }
     // A class instance in a handler's message: the main thread receives what a remote caller would.
-    return { kind: 'wire', bytes: toWire(value, 'a value in the message') };
+    return { kind: 'wire', bytes: toWire(value, formatPath('message', path)) };
   };
 
   readonly restore = (reference: Reference): unknown => {

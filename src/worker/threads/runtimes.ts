@@ -8,7 +8,7 @@ import { releaseFlagLock } from './addon-stack.js';
 import { type Death, deathAtHeapLimit, deathByExit, deathBySignal, deathOfThread } from './death.js';
 import { FatalReport } from './fatal-report.js';
 import type { PoolSettings } from './in-threads.js';
-import { encodeFrame, FrameReader, type FromRunner, type Link, postToPort, SHARED, type ToRunner } from './messages.js';
+import { encodeFrame, FrameReader, type FromRunner, type Link, SHARED, type ToRunner } from './messages.js';
 import { inheritedEnvironment, inheritedFlags, threadEntry } from './node-flags.js';
 import { childrenOf, childrenOfProcess, killTree } from './process-tree.js';
 import type { Reaper } from './reaper.js';
@@ -61,8 +61,8 @@ export function startThread(
   });
   return {
     sharesMemory: true,
-    post(message, transfer) {
-      postToPort(port, message, transfer);
+    post(message) {
+      port.postMessage(message);
       Atomics.add(shared, SHARED.posted, 1);
       Atomics.notify(shared, SHARED.posted);
     },
@@ -145,7 +145,6 @@ export function startProcess(
     onExit(failure ?? (signal === null ? deathByExit(Number(code)) : bySignal(signal)));
   });
   return {
-    sharesMemory: false,
     post: (message) => void input?.write(encodeFrame(message)),
     canInterrupt: async () => true,
     children: () => lastChildren,

@@ -14,28 +14,17 @@ import {
   isOperationError,
   isSparse,
   LIMITS,
+  messageOf,
   objectOf,
   originOf,
   ownMessage,
+  type Path,
   RpcError,
   rejectedInputOf,
   setOrigin,
   setRejectedInput,
 } from '../../base/index.js';
 import { decodeMessage, encodeMessage, joinedMessage } from '../../rpc/index.js';
-
-/** Marks a value whose large buffers are transferred. They are empty for the sender afterwards. */
-export class Transferred {
-  readonly value: unknown;
-
-  constructor(value: unknown) {
-    this.value = value;
-  }
-
-  static async *each(messages: AsyncIterable<unknown>): AsyncGenerator<Transferred> {
-    for await (const message of messages) yield new Transferred(message);
-  }
-}
 
 /**
  * Plain data, in which empty objects are placeholders for all other values. Cloning preserves their identity.
@@ -45,39 +34,44 @@ export type Packed<Special> = string | readonly [data: unknown, specials?: Reado
 
 /**
  * @param describe returns what is sent for a value that is not plain data; `undefined` for one that is
- * @param transfer receives the memory to be transferred; `undefined` if the receiver is another process
- * @throws RpcError `OUTPUT_INVALID` for a cycle, or for a buffer that an earlier message has transferred
+ * @param sharesMemory whether the receiver gets a view of shared memory, instead of a copy
+ * @throws RpcError `OUTPUT_INVALID` for a cycle
  */
 export function pack<Special>(
   root: unknown,
-  describe: (value: object | symbol) => Special | undefined,
-  transfer: Set<ArrayBuffer> | undefined,
+  describe: (value: object | symbol, path: Path) => Special | undefined,
+  sharesMemory = false,
 ): Packed<Special> {
   let specials: Map<unknown, Special> | undefined;
-  const walk = (value: unknown, isTransferred: boolean, depth: number): unknown => {
+  const path: Path = [];
+  const walkItem = (item: unknown, key: string | number): unknown => {
+    path.push(key);
+    const copy = walk(item);
+    path.pop();
+    return copy;
+  };
+  const walk = (value: unknown): unknown => {
     if (value === null || !['object', 'function', 'symbol'].includes(typeof value)) return value;
-    if (value instanceof Transferred) return walk(value.value, true, depth);
-    if (ArrayBuffer.isView(value)) return packView(value, isTransferred, transfer);
-    const special = describe(value as object | symbol);
+    if (ArrayBuffer.isView(value)) return packView(value, sharesMemory);
+    const special = describe(value as object | symbol, path);
     if (special !== undefined) {
       const placeholder = {};
       specials ??= new Map();
       specials.set(placeholder, special);
       return placeholder;
     }
-    if (depth > DEPTH_MAX) {
+    if (path.length > DEPTH_MAX) {
       throw RpcError.of(
         'OUTPUT_INVALID',
         `a value is nested deeper than ${LIMITS.messageDepthMax}; does it refer to itself?`,
       );
     }
-    const copy = mapItems(value as object, (item) => walk(item, isTransferred, depth + 1));
+    const copy = mapItems(value as object, walkItem);
     // Cloning would make a sparse object dense, so its entries are sent. No other copied array has a named property.
     const sendsEntries = isPlainObject(copy) && isSparse(Object.keys(copy));
     return sendsEntries ? Object.assign(Object.entries(copy), { isObject: true }) : copy;
   };
-  const data = walk(root, false, 0);
-  for (const buffer of transfer ?? []) transferred.add(buffer);
+  const data = walk(root);
   return specials === undefined ? [data] : [data, specials];
 }
 
@@ -107,8 +101,7 @@ export function smallJson(root: unknown): string | undefined {
     if (Array.isArray(value)) return value.findIndex((item) => !fits(item)) === -1;
     return !types.isProxy(value) && isPlainObject(value) && Object.values(value).every(fits);
   };
-  const value = root instanceof Transferred ? root.value : root;
-  return fits(value) ? JSON.stringify(value) : undefined;
+  return fits(root) ? JSON.stringify(root) : undefined;
 }
 
 /** Whether structured cloning reproduces the object, if it reproduces the items. */
@@ -125,36 +118,19 @@ function isPlainObject(value: object): boolean {
   return !(Symbol.asyncIterator in value) && !('toJSON' in value && typeof value.toJSON === 'function');
 }
 
-function mapItems(value: object, map: (item: unknown) => unknown): object {
-  if (Array.isArray(value)) return Array.from(value, (item) => map(item));
-  if (isPlainObject(value)) return objectOf(Object.entries(value).map(([key, item]) => [key, map(item)]));
-  if (types.isMap(value)) return new Map(Array.from(value, ([key, item]) => [map(key), map(item)]));
-  return types.isSet(value) ? new Set(Array.from(value, (item) => map(item))) : value;
+function mapItems(value: object, map: (item: unknown, key: string | number) => unknown): object {
+  if (Array.isArray(value)) return Array.from(value, map);
+  if (isPlainObject(value)) return objectOf(Object.entries(value).map(([key, item]) => [key, map(item, key)]));
+  if (types.isMap(value)) return new Map(Array.from(value, ([key, item], at) => [map(key, at), map(item, at)]));
+  return types.isSet(value) ? new Set(Array.from(value, map)) : value;
 }
 
-function packView(
-  view: ArrayBufferView,
-  isTransferred: boolean,
-  transfer: Set<ArrayBuffer> | undefined,
-): ArrayBufferView {
-  const { buffer } = view;
-  const isShared = !types.isArrayBuffer(buffer);
-  if (isShared && transfer !== undefined) return view;
-  if (!isShared && transferred.has(buffer) && buffer.byteLength === 0) {
-    throw RpcError.of(
-      'OUTPUT_INVALID',
-      'a large buffer is empty because an earlier message has transferred it to another thread: send a copy, Buffer.from(buffer), of one that you keep',
-    );
-  }
-  if (!isShared && view.byteLength === buffer.byteLength) {
-    if (isTransferred && view.byteLength >= TRANSFER_BYTES_MIN) transfer?.add(buffer);
-    return view;
-  }
-  if (!types.isTypedArray(view)) return view;
-  // The rest of the memory belongs to other views. The `slice` of a `Buffer` would not copy.
-  const copy = types.isUint8Array(view) ? new Uint8Array(view) : view.slice();
-  transfer?.add(copy.buffer);
-  return copy;
+/** Nothing is transferred, because the sender may still use its buffer. */
+function packView(view: ArrayBufferView, sharesMemory: boolean): ArrayBufferView {
+  const isClonable = types.isArrayBuffer(view.buffer) ? view.byteLength === view.buffer.byteLength : sharesMemory;
+  if (isClonable || !types.isTypedArray(view)) return view;
+  // The `slice` of a `Buffer` would not copy.
+  return types.isUint8Array(view) ? new Uint8Array(view) : view.slice();
 }
 
 function asBuffer({ buffer, byteOffset, byteLength }: Uint8Array): Buffer {
@@ -201,8 +177,9 @@ export function packError(error: Error, pending = new Set(causesOf(error))): Pac
   for (const key of new Set([...Object.keys(error), 'name', 'stack'])) {
     try {
       fields.set(key, toWire(Reflect.get(error, key), key));
-    } catch {
-      // Library errors may reference sockets and requests. Skip those fields and keep the rest.
+    } catch (thrown) {
+      // Library errors may reference sockets and requests. Skip those fields, except the one that is meant for the caller.
+      if (key === 'details') fields.set(key, toWire({ omitted: messageOf(thrown) }, key));
     }
   }
   return {
@@ -248,11 +225,8 @@ export function unpackError({
   return isOfOperation ? asOperationError(error) : error;
 }
 
-/** Smaller buffers are copied: that is cheap, and a handler can keep them. */
-const TRANSFER_BYTES_MIN = 1024 * 1024;
 /** A message is wrapped in an argument list or an iterator result. */
 const DEPTH_MAX = LIMITS.messageDepthMax + 4;
 const ERROR_CLASSES = [RpcError, FlotillaError, TypeError, RangeError, SyntaxError] as const;
 const JSON_CHARS_MAX = 2_048;
 const ITEM_CHARS = 32;
-const transferred = new WeakSet<ArrayBuffer>();

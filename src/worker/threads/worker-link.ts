@@ -3,7 +3,7 @@ import { readlinkSync, readSync, writeSync } from 'node:fs';
 import { Socket, type SocketConstructorOpts } from 'node:net';
 import { basename } from 'node:path';
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
-import { encodeFrame, FrameReader, type FromRunner, type Link, postToPort, SHARED, type ToRunner } from './messages.js';
+import { encodeFrame, FrameReader, type FromRunner, type Link, SHARED, type ToRunner } from './messages.js';
 import { type KillScope, killTree } from './process-tree.js';
 
 export interface ThreadData {
@@ -24,8 +24,7 @@ export function linkOfThread({ port, shared }: ThreadData, receive: (message: To
   port.on('message', receive);
   let seen = 0;
   return {
-    sharesMemory: true,
-    post: (message, transfer) => postToPort(port, message, transfer),
+    post: (message) => port.postMessage(message),
     poll(waits) {
       if (waits) Atomics.wait(shared, SHARED.posted, seen);
       const posted = Atomics.load(shared, SHARED.posted);
@@ -49,7 +48,6 @@ export function linkOfProcess(scope: KillScope, receive: (message: ToRunner) => 
   const { _handle: pipe } = socket as unknown as { _handle: { setBlocking(blocks: boolean): void } };
   let polledMs = 0;
   return {
-    sharesMemory: false,
     post(message) {
       const frame = encodeFrame(message);
       for (let at = 0; at < frame.length; ) at += writeSync(OUTPUT_FD, frame, at);

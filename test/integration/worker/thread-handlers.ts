@@ -71,6 +71,14 @@ class Point {
   readonly x = 1;
 }
 
+class Money {
+  readonly #cents = 500;
+
+  get cents(): number {
+    return this.#cents;
+  }
+}
+
 const kept = { small: Buffer.alloc(100_000, 1), large: Buffer.alloc(2 ** 21, 2) };
 const hanging = new AbortController();
 let lastContext: CallContext | undefined;
@@ -83,6 +91,11 @@ const JOBS = {
   instances: () => ({ point: new Point(), url: new URL('https://a.example/b'), json: { toJSON: () => 5 } }),
   slice: () => kept.small.subarray(5, 8),
   kept: (size: unknown) => kept[size as 'small' | 'large'],
+  private: (where: unknown) => {
+    const value = { prices: [new Money()] };
+    if (where === 'details') throw new RpcError('ABORTED', 'too expensive', { details: value });
+    return value;
+  },
   function: () => ({ list: [() => 1] }),
   cycle: () => {
     const list: unknown[] = [];

@@ -63,23 +63,24 @@ function describeHandler(kind: 'threads' | 'processes'): void {
     expect(await pool.run('instances')).to.deep.equal({ point: { x: 1 }, url: 'https://a.example/b', json: 5 });
   });
 
-  it('takes ownership of a large input only in a thread, and leaves a small one to the main thread', async () => {
+  it('leaves the buffers of an input to the main thread', async () => {
     const [small, large] = [Buffer.alloc(100_000, 1), Buffer.alloc(2 ** 21, 2)];
     const echoed = (await pool.run('echo', [small, large])) as Buffer[];
     expect(Buffer.concat(echoed).equals(Buffer.concat([small, large]))).to.equal(true);
-    expect((last.input as { input: Buffer[] }).input.map(({ length }) => length)).to.deep.equal([
-      100_000,
-      kind === 'threads' ? 0 : 2 ** 21,
-    ]);
+    expect((last.input as { input: Buffer[] }).input.map(({ length }) => length)).to.deep.equal([100_000, 2 ** 21]);
   });
 
-  it('transfers a large output only from a thread, and cannot resend it as an empty one', async () => {
+  it('leaves the buffers of an output to the handler', async () => {
     for (let i = 0; i < 2; i++) expect(await pool.run('kept', 'small')).to.have.length(100_000);
-    expect(await pool.run('kept', 'large')).to.have.length(2 ** 21);
-    if (kind === 'processes') return void expect(await pool.run('kept', 'large')).to.have.length(2 ** 21);
-    const error = await errorOf(pool.run('kept', 'large'));
+    for (let i = 0; i < 2; i++) expect(await pool.run('kept', 'large')).to.have.length(2 ** 21);
+  });
+
+  it('names the path of an instance with private fields, in an output and in the details of an error', async () => {
+    const error = await errorOf(pool.run('private', 'output'));
     expect(error.reason).to.equal('OUTPUT_INVALID');
-    expect(error.message).to.include('send a copy');
+    expect(error.message).to.include('.prices[0] is an instance of Money with private fields');
+    const { details } = await errorOf(pool.run('private', 'details'));
+    expect(details).to.have.property('omitted').that.includes('details.prices[0] is an instance of Money');
   });
 
   it('has its input and output validated, and can use an instance that the schema has made', async () => {

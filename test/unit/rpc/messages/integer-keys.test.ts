@@ -9,7 +9,7 @@ import { pack, unpack } from '../../../../src/worker/threads/values.js';
 import { retainedBytes } from '../../../support/heap.js';
 import { assertIdentical, received, sent } from './packed/codec.js';
 
-const posted = (rows: object[]) => structuredClone(pack(rows, () => undefined, undefined));
+const posted = (rows: object[]) => structuredClone(pack(rows, () => undefined));
 const COPIES: Record<string, (rows: object[]) => unknown> = {
   'the packed format': (rows) => received(sent(rows)),
   MessagePack: (rows) => received(sent(rows, DIALECT.TYPED_ARRAYS)),
