@@ -36,7 +36,8 @@ function collectIndexed(value: unknown, found: object[], depth: number): boolean
   if (typeof value !== 'object' || value === null) return true;
   if (depth > DEPTH_MAX) return false;
   if (Array.isArray(value)) return value.every((item) => collectIndexed(item, found, depth + 1));
-  if (Object.getPrototypeOf(value) !== Object.prototype) {
+  // The first test is faster, but the data may have the key `constructor`.
+  if (value.constructor !== Object && Object.getPrototypeOf(value) !== Object.prototype) {
     return !(value instanceof Map || value instanceof Set) || collectIndexed([...value], found, depth);
   }
   let count = 0;
