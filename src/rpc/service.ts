@@ -299,7 +299,7 @@ export type OutputOf<D> = D extends MethodDefinition<MethodKind, infer _In, infe
 /** Metadata of a call: small strings, with keys in lower case. */
 export type Headers = Readonly<Record<string, string>>;
 
-/** What a handler knows about its call. */
+/** What a handler knows about its call. A copy, such as `{ ...context, headers }`, is a complete context too. */
 export interface CallContext {
   /** `service.method`. */
   readonly method: string;
@@ -319,7 +319,7 @@ export interface CallContext {
    * keep their last value.
    */
   setHeader(name: string, value: string): void;
-  /** The remaining time in milliseconds, at least 0; `undefined` when the call has no deadline. */
+  /** The remaining time in whole milliseconds, or `undefined` without a deadline. Once it is 0, a call with it as `timeoutMs` fails. */
   remainingMs(): number | undefined;
   /** The clock time at which the call ends, or `undefined`. Calls that are made with this context end then too. */
   readonly deadline: number | undefined;
