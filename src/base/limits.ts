@@ -69,12 +69,6 @@ export const LIMITS = {
   messageMsMax: 600_000,
   /** Time for the handler of a stream to end after its call, before it is abandoned. */
   streamHandlerGraceMs: 5_000,
-  /** Time for which the unread input stream of a failed call stays open for its first retry. */
-  unreadInputGraceMs: 15_000,
-  /** Maximum time for which an unread input stream stays open between later retries. */
-  unreadInputGraceMsMax: 300_000,
-  /** Number of unread input streams in a thread at which each new input stream closes the oldest one. */
-  unreadInputsMax: 128,
   /** Minimum size of a datagram that opens a connection (RFC 9000, section 14.1). */
   initialDatagramBytesMin: 1_200,
   /** Bytes sent to an unvalidated address per byte received (RFC 9000, section 8.1). */

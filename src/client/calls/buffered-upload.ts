@@ -7,10 +7,9 @@ import {
   captureUnshared,
   contentBytes,
   fairnessKeyOf,
-  MessageSource,
   type MethodRef,
-  messagesOf,
   reopenable,
+  Upload,
   withMessages,
 } from '../../rpc/index.js';
 import { deadlineOf, timeoutUntil } from './deadline.js';
@@ -27,7 +26,7 @@ export class BufferedUpload {
   private readonly request: StreamRequest;
   private readonly bytesMax: number;
   private readonly key: string;
-  private readonly source: MessageSource;
+  private readonly upload: Upload;
   private messages: unknown[] = [];
   private inputBytes = 0;
   private heldBytes = 0;
@@ -38,7 +37,7 @@ export class BufferedUpload {
     this.request = request;
     this.bytesMax = bytesMax;
     this.key = fairnessKeyOf(request.method.name, request.options);
-    this.source = new MessageSource(messagesOf(request.input));
+    this.upload = Upload.of(request.input);
   }
 
   /** Reads the input, and then calls `send` with the buffered messages and the remaining time. */
@@ -70,7 +69,7 @@ export class BufferedUpload {
           () => wake(),
           (thrown: unknown) => wake(adoptError(thrown)),
         );
-        return () => void this.source.close();
+        return () => undefined;
       },
       explain: () => {
         const message = `the call timed out waiting for the end of its input, after ${this.inputBytes} bytes`;
@@ -82,7 +81,7 @@ export class BufferedUpload {
 
   private async readAll(): Promise<void> {
     let pausedAtBytes = 0;
-    for await (const message of this.source) {
+    for await (const message of this.upload) {
       // A generator delivers one more message after it was closed.
       if (this.isReleased) return;
       this.add(message);
@@ -124,6 +123,7 @@ export class BufferedUpload {
 
   private release(): void {
     this.isReleased = true;
+    this.upload.release();
     this.messages = [];
     this.env.uploadMemory.give(this.key, this.heldBytes);
   }

@@ -18,7 +18,8 @@ import {
   type Messages,
   messagesOf,
   RESUME_HEADER,
-  ResendableSource,
+  Upload,
+  withMessages,
 } from '../../rpc/index.js';
 import { RemoteWorker } from '../workers/remote-worker.js';
 import { BufferedUpload, bufferLimitOf } from './buffered-upload.js';
@@ -140,9 +141,9 @@ class StreamAttempts implements AttemptHandler {
   /** Resolves to the worker for the next attempt, or to the call's error when none follows. */
   next: Promise<Decision>;
   readonly loop: CallLoop;
-  /** What the next attempt sends; `undefined` for a server stream. */
-  inputs: ResendableSource | undefined;
   private readonly request: StreamRequest;
+  /** Set until the call ends, except for a server stream. */
+  private upload: Upload | undefined;
   private decide: (decision: Decision) => void = () => undefined;
   private isOpen = false;
 
@@ -150,9 +151,13 @@ class StreamAttempts implements AttemptHandler {
   constructor(env: CallEnvironment, request: StreamRequest, defaultTimeoutMs: number) {
     this.loop = new CallLoop(env, request.method, request.options, env.clock.nowMs(), defaultTimeoutMs, this);
     this.request = request;
-    if (hasStreamInput(request.method.definition.kind))
-      this.inputs = new ResendableSource(request.input, request.method);
+    if (hasStreamInput(request.method.definition.kind)) this.upload = Upload.of(request.input);
     this.next = this.newDecision();
+  }
+
+  /** What the next attempt sends; `undefined` for a server stream. */
+  get inputs(): Messages | undefined {
+    return this.upload && (withMessages(this.request.input, this.upload) as Messages);
   }
 
   attempt(worker: RemoteWorker): void {
@@ -163,11 +168,12 @@ class StreamAttempts implements AttemptHandler {
   }
 
   giveUp(error: RpcError | FlotillaError): void {
-    this.inputs?.endAttempts();
+    this.releaseInput();
     this.decide(error);
   }
 
   succeeded(worker: RemoteWorker): void {
+    this.releaseInput();
     if (this.close(worker)) recordSuccess(this.loop.env, this.request.method, worker);
   }
 
@@ -175,11 +181,12 @@ class StreamAttempts implements AttemptHandler {
     if (this.close(worker, error)) recordFailure(this.loop.env, this.request.method, worker, error, this.loop.picker);
     this.next = this.newDecision();
     this.rewindInput();
-    this.loop.onFailure(error, worker, !hasDelivered && this.inputs?.isResendable !== false);
+    this.loop.onFailure(error, worker, !hasDelivered && this.upload?.isReplayable !== false);
   }
 
   /** The consumer has stopped reading before the end of the stream. */
   abandoned(worker: RemoteWorker): void {
+    this.releaseInput();
     if (this.close(worker)) worker.countEnd();
   }
 
@@ -189,10 +196,15 @@ class StreamAttempts implements AttemptHandler {
    */
   private rewindInput(): void {
     const { method, input, options } = this.request;
-    if (this.inputs?.isResendable !== false || !isReopenable(messagesOf(input)) || !isIdempotent(method, options))
+    if (this.upload?.isReplayable !== false || !isReopenable(messagesOf(input)) || !isIdempotent(method, options))
       return;
-    this.inputs.endAttempts();
-    this.inputs = new ResendableSource(input, method);
+    this.upload.release();
+    this.upload = Upload.of(input);
+  }
+
+  private releaseInput(): void {
+    this.upload?.release();
+    this.upload = undefined;
   }
 
   /** Returns whether the attempt was still open. */

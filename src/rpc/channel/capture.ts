@@ -18,8 +18,7 @@ import { hasRequest } from '../stream-input.js';
 import { isTypedArray } from '../wire/marks.js';
 import { CALL_OPTIONS } from './call-options.js';
 import { interceptorLayer } from './interceptor-layer.js';
-import { errorForCaller, failedStream, ownStream } from './owned-stream.js';
-import type { CallerLifetime } from './retry-wait.js';
+import { type CallerLifetime, errorForCaller, failedStream, ownStream } from './owned-stream.js';
 
 /**
  * Returns the entry point for calls that go through `interceptors`. `start` receives validated options and an encoded
@@ -44,7 +43,7 @@ export function capturingChain<Options extends CallOptions>(
     (method, input) => copyInput(method.definition.kind, input),
     withOperationErrors(chain),
   );
-  return (request) => ownStream(caller, request, intercept, true);
+  return (request) => ownStream(caller, request, intercept);
 }
 
 /** Notes in the method that the input has a request. An interceptor may have added it, or the caller may lack the definition. */

@@ -1,8 +1,7 @@
 import { type AbortSource, isPromise } from '../../base/index.js';
 import type { CallOptions } from '../caller.js';
 import { type ClientInvoke, type ClientRequest, hasStreamResult } from '../interceptor.js';
-import { override } from '../messages/override.js';
-import { hasMethod, isNodeStream } from '../messages/source-kinds.js';
+import { END, iteratorOf } from '../messages/readers.js';
 
 /**
  * Observes one interceptor's calls of `next`, to tell whether an abort reaches it from there. All calls share that function, so it
@@ -23,22 +22,22 @@ export class NextObserver {
     return () => all.some((waits) => waits.pending > 0 || waits.hasSeenAbort);
   }
 
-  /** Call it with what `next` has returned for `request`. */
-  observe(request: ClientRequest, result: ReturnType<ClientInvoke>): void {
+  /** Takes what `next` has returned for `request`, and returns it for the interceptor. */
+  observe(request: ClientRequest, result: ReturnType<ClientInvoke>): ReturnType<ClientInvoke> {
     const [id, signalKey] = keysOf(request);
     const bySignal = this.waits.get(id);
     const waits = bySignal?.get(signalKey) ?? bySignal?.get(UNKNOWN);
-    if (waits === undefined) return;
-    if (isPromise(result)) void counted(waits, result);
+    if (waits === undefined) return result;
+    if (isPromise(result)) return counted(waits, result);
     // A synchronous answer to a unary call may be any value, also one with a `next` method.
-    if (!hasStreamResult(request.method.definition.kind)) return;
-    const observeReads = (iterator: AsyncIterator<unknown>): AsyncIterator<unknown> => {
-      override(iterator, 'next', (next) => () => counted(waits, next()));
-      return iterator;
+    if (!hasStreamResult(request.method.definition.kind)) return result;
+    const replies = iteratorOf(result);
+    const observed: AsyncIterableIterator<unknown> = {
+      next: () => counted(waits, replies.next()),
+      return: async () => (await replies.return?.()) ?? END,
+      [Symbol.asyncIterator]: () => observed,
     };
-    if (isNodeStream(result)) {
-      override(result as AsyncIterable<unknown>, Symbol.asyncIterator, (iterate) => () => observeReads(iterate()));
-    } else if (hasMethod(result, 'next')) observeReads(result as AsyncGenerator<unknown>);
+    return observed;
   }
 
   private begin(id: object, signalKey: object, signal: AbortSource): Waits {

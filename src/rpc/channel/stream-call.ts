@@ -25,16 +25,17 @@ import type { FlowControl } from '../messages/flow/flow-control.js';
 import { ReceiveWindow } from '../messages/flow/receive-window.js';
 import { messageBytes, readPayload } from '../messages/payload.js';
 import { MessageQueue } from '../messages/queue.js';
-import { ResendableSource } from '../messages/resendable-source.js';
+import type { Upload } from '../messages/upload.js';
 import { MessageWriter } from '../messages/writer.js';
 import type { Headers } from '../service.js';
+import type { Messages } from '../stream-input.js';
 import { readErrorBody } from '../wire/error-body.js';
 import { FRAME, readHeaders, STREAM_KIND, streamLengthMax, UNDECIDED_CLASS, writePreamble } from '../wire/frame.js';
 import { type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
 import { messageSize } from '../wire/packed-format.js';
 import { type InFlightCall, watchSignals } from './call.js';
 import type { ClientConnection } from './connection.js';
-import type { Transfer, UploadOutcome } from './uploads/upload.js';
+import type { Transfer, UploadOutcome } from './uploads/ticket.js';
 
 /**
  * The client's side of a call that has its own stream. The client writes an OPEN frame and its messages, and ends its
@@ -53,6 +54,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
   /** The server's load, from its END frame. */
   load: number | undefined;
   private readonly connection: ClientConnection;
+  private readonly method: MethodRef;
   private readonly flow: FlowControl;
   private readonly stream: Stream;
   private readonly reader: RpcFrameReader;
@@ -62,7 +64,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
   /** Whether the stream has begun as `data`, and may become `bulk`. */
   private readonly isOpenEnded: boolean;
   /** Set while the input is kept for another attempt. */
-  private keptInput: ResendableSource | undefined;
+  private keptInput: Upload | undefined;
   private id = -1;
   private ended = false;
   /** Whether this side of the stream has ended. */
@@ -88,6 +90,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
       throw RpcError.of('STREAM_LIMIT', `${connection.name} allows no more streams at the moment`);
     }
     this.connection = connection;
+    this.method = method;
     this.flow = flow;
     this.stream = stream;
     this.deadlineMs = deadlineMs;
@@ -131,11 +134,16 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
     onAbort(this.signal, this.onAbort);
   }
 
-  /** Sends all messages and ends this side of the stream. If the iterable fails, the call fails with its error. */
-  async sendAll(messages: AsyncIterable<unknown> | Iterable<unknown>): Promise<void> {
-    if (messages instanceof ResendableSource && !this.writer.isClosed) this.keptInput = messages;
+  /**
+   * Sends all messages and ends this side of the stream. If they fail, the call fails with their error.
+   *
+   * @param upload their owner, unless the call is internal
+   */
+  async sendAll(input: unknown, upload: Upload | undefined): Promise<void> {
+    if (this.writer.isClosed) return;
+    this.keptInput = upload;
     try {
-      await this.writer.writeAll(this.keptInput?.beginAttempt() ?? messages);
+      await this.writer.writeAll(upload?.beginAttempt(this.method, input) ?? (input as Messages));
       if (!this.ended) this.endSide();
     } catch (error) {
       // Closing an input that the server no longer reads can fail its pending read, and the reply is still to come.

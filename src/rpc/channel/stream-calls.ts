@@ -4,17 +4,17 @@ import { fairnessKeyOf } from '../fairness-key.js';
 import type { ClassLatency } from '../latency.js';
 import { capturedBytes } from '../messages/encoding.js';
 import type { MessageQueue } from '../messages/queue.js';
-import { ResendableSource } from '../messages/resendable-source.js';
+import { Upload } from '../messages/upload.js';
 import { isExemptFromShedding } from '../overload/load-shedder.js';
 import { INTERNAL_PREFIX } from '../service.js';
-import { hasRequest, type Messages } from '../stream-input.js';
+import type { Messages } from '../stream-input.js';
 import { type UnaryRequest, watchSignals } from './call.js';
 import { type CallAdmission, canCarry } from './call-admission.js';
 import { withQueueBudget } from './call-options.js';
 import type { ClientConnection } from './connection.js';
 import type { ConnectionManager } from './connection-manager.js';
 import { ClientStreamCall } from './stream-call.js';
-import type { Upload, UploadOutcome } from './uploads/upload.js';
+import type { UploadOutcome, UploadTicket } from './uploads/ticket.js';
 import { UploadAdmission } from './uploads/upload-admission.js';
 import { UploadQueue } from './uploads/upload-queue.js';
 
@@ -42,7 +42,7 @@ export class StreamCalls {
 
   /** Starts a unary call. `main` is the connection for calls on lanes. */
   unary(main: ClientConnection, { method, input, options, deadlineMs, settle }: UnaryRequest): void {
-    const upload = this.uploadOf(method, options, deadlineMs, capturedBytes(input));
+    const upload = this.ticketOf(method, options, deadlineMs, capturedBytes(input));
     const fail = (error: unknown): void => {
       this.uploads.onEnd(upload, 'failed');
       settle.reject(operationErrorFrom(error));
@@ -52,12 +52,12 @@ export class StreamCalls {
     this.uploadAdmission.admit(upload, options, { start, reject: fail });
   }
 
-  private uploadOf(
+  private ticketOf(
     method: MethodRef,
     options: CallOptions | undefined,
     deadlineMs: number,
     knownBytes: number,
-  ): Upload {
+  ): UploadTicket {
     const { name, definition } = method;
     const node = this.connections.current?.options;
     // Internal calls have their own flow control. Without a connection, a timeout says nothing about the link.
@@ -187,18 +187,11 @@ export class StreamCalls {
   ): Promise<ClientStreamCall> {
     const options = withQueueBudget(method, given, this.clock);
     const hasOneMessage = method.definition.kind === 'serverStream';
-    const upload = this.uploadOf(method, options, deadlineMs, hasOneMessage ? capturedBytes(input) : 0);
-    /** Keeps the request and the messages that are read ahead, unless the caller does. */
-    let kept: ResendableSource | undefined;
-    const keepInput = (): ResendableSource => {
-      if (input instanceof ResendableSource) return input;
-      kept ??= new ResendableSource(input, method);
-      return kept;
-    };
-    if (!hasOneMessage && hasRequest(input)) keepInput();
+    const ticket = this.ticketOf(method, options, deadlineMs, hasOneMessage ? capturedBytes(input) : 0);
+    const upload = hasOneMessage || method.name.startsWith(INTERNAL_PREFIX) ? undefined : Upload.of(input);
     const onEnd = (outcome: UploadOutcome): void => {
-      this.uploads.onEnd(upload, outcome);
-      kept?.endAttempts();
+      this.uploads.onEnd(ticket, outcome);
+      upload?.release();
     };
     const call = await new Promise<ClientStreamCall>((resolve, reject) => {
       const fail = (error: RpcError): void => {
@@ -206,15 +199,16 @@ export class StreamCalls {
         reject(error);
       };
       const onOpened = (opened: ClientStreamCall): void => {
-        this.uploads.onOpened(upload, opened);
+        this.uploads.onOpened(ticket, opened);
         opened.onEnd = onEnd;
         resolve(opened);
       };
       const start = (): void => this.open(method, options, deadlineMs, mayBeEarly, onOpened, fail);
-      this.uploadAdmission.admit(upload, options, { start, reject: fail }, hasOneMessage ? undefined : keepInput);
+      const peek = upload && ((onLimit: () => void) => upload.beginAttempt(method, input, onLimit));
+      this.uploadAdmission.admit(ticket, options, { start, reject: fail }, peek);
     });
     if (hasOneMessage) call.sendOnly(input);
-    else void call.sendAll(kept ?? (input as Messages));
+    else void call.sendAll(input, upload);
     return call;
   }
 
@@ -259,7 +253,7 @@ interface LargeCall {
   readonly input: unknown;
   readonly options: CallOptions | undefined;
   readonly settle: Settle;
-  readonly upload: Upload;
+  readonly upload: UploadTicket;
   /** Ends the call before it has a stream. */
   fail(error: unknown): void;
 }

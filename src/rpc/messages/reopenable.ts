@@ -1,8 +1,7 @@
 import { AsyncResource } from 'node:async_hooks';
 import { operationError } from '../../base/index.js';
 import { isSource } from '../stream-input.js';
-import { openPartOf } from './attach.js';
-import { InputUse } from './input-use.js';
+import { END } from './readers.js';
 import { MessageSource } from './source.js';
 import { isNodeStream } from './source-kinds.js';
 
@@ -31,7 +30,7 @@ export function reopenable<Message>(
     // A stream starts to flow on the next tick. If it is opened in a microtask, even its promise resolves before that.
     await undefined;
     const opened = open();
-    return holdUnread(isNodeStream(opened) ? opened : await opened);
+    return hold(isNodeStream(opened) ? opened : await opened);
   });
   const input = { [REOPENABLE]: true, [Symbol.asyncIterator]: () => new Reading(openSource) };
   return input as AsyncIterable<Message>;
@@ -58,7 +57,7 @@ class Reading implements AsyncIterator<unknown> {
   async return(): Promise<IteratorResult<unknown>> {
     const source = await this.opening;
     await source?.return();
-    return { done: true, value: undefined };
+    return END;
   }
 
   private async first(): Promise<IteratorResult<unknown>> {
@@ -68,16 +67,11 @@ class Reading implements AsyncIterator<unknown> {
   }
 }
 
-/** A stream that an earlier attempt has read would seem complete, although it lacks its first messages. */
-function holdUnread(opened: unknown): MessageSource {
+function hold(opened: unknown): MessageSource {
   if (!isSource(opened)) {
     throw operationError('INPUT_INVALID', 'the function of reopenable must return an iterable or async iterable');
   }
-  const source = MessageSource.hold(opened, 'input');
-  if (InputUse.of(openPartOf(source.messages)).isReused) {
-    throw operationError('INPUT_INVALID', 'the function of reopenable must return a new stream or iterator each time');
-  }
-  return source;
+  return MessageSource.ofInput(opened as object);
 }
 
 /** A registered symbol, because the input and the client may come from different copies of the package. */

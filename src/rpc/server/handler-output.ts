@@ -1,9 +1,7 @@
 import { isPromise, typeOf } from '../../base/index.js';
 import { hasStreamResult, streamOf } from '../interceptor.js';
-import { viewOf } from '../messages/attach.js';
-import { FlowHold } from '../messages/flow-hold.js';
 import { MessageSource } from '../messages/source.js';
-import { isIterator, isWebStream } from '../messages/source-kinds.js';
+import { isCollection } from '../messages/source-kinds.js';
 import type { CallContext, MethodKind, UntypedHandler } from '../service.js';
 
 /**
@@ -11,8 +9,6 @@ import type { CallContext, MethodKind, UntypedHandler } from '../service.js';
  * them, because a generator that waits for a message passes nothing on to the stream inside it.
  */
 export class HandlerOutput {
-  /** What the handler's generator has returned, which is not a message. */
-  returned: unknown;
   private readonly sources = new Map<unknown, MessageSource>();
   /** For the streams that stand for the result of an asynchronous interceptor. */
   private promises: Map<unknown, Promise<unknown>> | undefined;
@@ -28,17 +24,15 @@ export class HandlerOutput {
 
   /** Takes ownership of a stream, and remembers the async context in which it was first returned. */
   add(stream: unknown): MessageSource {
-    const source = this.sources.get(stream) ?? MessageSource.hold(stream);
-    this.sources.set(stream, source).set(source.messages, source);
+    const source = stream instanceof MessageSource ? stream : (this.sources.get(stream) ?? MessageSource.hold(stream));
+    this.sources.set(stream, source);
     if (this.isClosed) void source.close(this.closeReason);
     return source;
   }
 
   /** Takes ownership of what a handler or an interceptor has returned, and returns the stream for the next interceptor. */
   adopt(result: unknown): unknown {
-    // The interceptor may have added a listener before it passed the stream on.
-    if (this.sources.has(result)) FlowHold.of(result)?.hold(true);
-    if (this.sources.has(result) || this.promises?.has(result) === true) return result;
+    if (isCollection(result) || this.promises?.has(result) === true) return result;
     if (isPromise(result)) {
       const promise = result.then((resolved) => this.adopt(resolved));
       const stream = streamOf(promise);
@@ -46,11 +40,7 @@ export class HandlerOutput {
       this.promises.set(stream, promise);
       return stream;
     }
-    const source = this.add(result);
-    if (!isIterator(result) && !isWebStream(result)) return source.messages;
-    const stream = readThrough(source, result);
-    this.sources.set(stream, source);
-    return stream;
+    return this.add(result);
   }
 
   /** Returns the source of a stream, after asynchronous interceptors have resolved to it. */
@@ -87,7 +77,6 @@ export class HandlerOutput {
     try {
       while (!this.isClosed) {
         const { done, value } = await source.next();
-        if (done === true) this.returned = value;
         if (done === true || this.isClosed) return;
         const delivered = deliver(value);
         if (delivered !== undefined) await delivered;
@@ -99,26 +88,25 @@ export class HandlerOutput {
 }
 
 /**
- * Makes an `async` handler of a stream start in a microtask. A stream with a listener flows on the next tick, which would otherwise
- * come before the handler's promise has delivered it.
+ * Keeps a stream that a handler has opened from losing its start before the worker reads it. A handler that is a generator opens
+ * its streams only when it is read.
  */
 export function startingInMicrotask(kind: MethodKind, handler: UntypedHandler): UntypedHandler {
-  if (!hasStreamResult(kind) || typeOf(handler) !== 'AsyncFunction') return handler;
+  if (!hasStreamResult(kind) || typeOf(handler) === 'AsyncGeneratorFunction') return handler;
+  if (typeOf(handler) !== 'AsyncFunction') return (input, context) => started(handler(input, context));
   return async (input, context) => {
+    // A stream with a listener flows on the next tick. If it is opened in a microtask, the handler's promise resolves before that.
     await undefined;
-    return handler(input, context);
+    return started(await handler(input, context));
   };
 }
 
-/**
- * Returns `stream` with all its members, but its iteration goes through `source`. An interceptor that read it directly would
- * lock a web stream, and take a closed iterator for a complete one.
- */
-function readThrough(source: MessageSource, stream: object): object {
-  return viewOf(stream, (key) => {
-    const isOfIteration = (key === Symbol.asyncIterator || key === 'next' || key === 'return') && key in stream;
-    return isOfIteration ? source : stream;
-  });
+/** A generator attaches to the stream that it wraps only when it starts, and an interceptor may wait before it reads. */
+function started(output: unknown): unknown {
+  if (typeOf(output) !== 'AsyncGenerator') return output;
+  const source = MessageSource.hold(output);
+  source.start();
+  return source;
 }
 
 type Deliver = (message: unknown) => Promise<unknown> | undefined;

@@ -82,8 +82,7 @@ export const FLAG = {
   HAS_REQUEST: 0x08,
   /** OPEN: no request precedes the messages. A caller that knows the method only by name sets neither flag. */
   NO_REQUEST: 0x40,
-  /** OPEN, with `NO_REQUEST`: the messages are the chunks of a byte stream. */
-  CHUNKS: 0x80,
+  // 0x80 is reserved by the wire protocol.
 } as const;
 
 /** Maximum number of lanes that a server accepts on one connection, including the control lane. */

@@ -1,29 +1,43 @@
 /** Sources that wait for real I/O or a garbage collection, which virtual time would outrun. */
-import { execFileSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
+import { type ChildProcess, spawn } from 'node:child_process';
+import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { createReadStream, createWriteStream, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createReadStream, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Readable } from 'node:stream';
+import { createInterface } from 'node:readline';
+import { PassThrough, Readable } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { expect } from 'chai';
-import { Cluster, clientStream, defineService, implement, serverStream, silentLogger } from '../../../src/index.js';
+import { LIMITS } from '../../../src/base/index.js';
+import {
+  Cluster,
+  clientStream,
+  defineService,
+  implement,
+  reopenable,
+  serverStream,
+  silentLogger,
+} from '../../../src/index.js';
 import type { ServerInterceptor } from '../../../src/rpc/index.js';
 import { collectGarbage } from '../../support/heap.js';
-import { skip } from '../../support/skip.js';
-import { until } from '../cluster/support.js';
+import { errorOf, until } from '../cluster/support.js';
 
 const Files = defineService('files', {
   store: clientStream<Uint8Array, string>(),
   storeText: clientStream<string, string>(),
+  hash: clientStream<Uint8Array, string>(),
   load: serverStream<null, Uint8Array>(),
 });
 
 const textOf = async (chunks: AsyncIterable<Uint8Array>) => String(await buffer(chunks));
+const hashOf = async (chunks: AsyncIterable<Uint8Array>) =>
+  createHash('sha256')
+    .update(await buffer(chunks))
+    .digest('hex');
 
 describe('a source with real I/O', () => {
   const server = createServer((_request, response) => response.setHeader('connection', 'close').end('abc'));
@@ -57,7 +71,7 @@ describe('a source with real I/O', () => {
       name === 'files.load' ? (input, context) => afterCollection(next(input, context)) : next;
     cluster = await Cluster.local({ workers: 0, services: [], logger: silentLogger });
     await cluster.addWorker({
-      services: [implement(Files, { store: textOf, storeText: text, load: fetchBody as never })],
+      services: [implement(Files, { store: textOf, storeText: text, hash: hashOf, load: fetchBody as never })],
       interceptors: [delayDownloads],
     });
   });
@@ -83,42 +97,56 @@ describe('a source with real I/O', () => {
   it('uploads the rest of a file whose header the program has read', async () => {
     const client = await cluster.client();
     const path = new URL(import.meta.url);
-    for (const watch of [() => undefined, (file: Readable) => file.pipe(createHash('sha256'))]) {
-      const file = createReadStream(path, { highWaterMark: 1_024 });
-      await once(file, 'readable');
-      const header = String(file.read(6));
-      await nextIteration();
-      watch(file);
-      expect(header + (await client.service(Files).store(file))).to.equal(readFileSync(path, 'utf8'));
+    const file = createReadStream(path, { highWaterMark: 1_024 });
+    await once(file, 'readable');
+    const header = String(file.read(6));
+    await nextIteration();
+    expect(header + (await client.service(Files).store(file))).to.equal(readFileSync(path, 'utf8'));
+  });
+
+  it('uploads the output of a child that exits while the call waits, also through a wrapper', async () => {
+    let child: ChildProcess;
+    const client = await cluster.client({
+      interceptors: [(next) => (request) => once(child, 'exit').then(() => nextIteration().then(() => next(request)))],
+    });
+    async function* relay(chunks: AsyncIterable<Uint8Array>) {
+      yield* chunks;
+    }
+    for (const wrap of [(output: Readable) => output, Readable.from, ReadableStream.from, relay]) {
+      child = spawn('echo', ['abc']);
+      expect(await client.service(Files).store(wrap(child.stdout!) as Readable)).to.equal('abc\n');
     }
   });
 
-  for (const encoding of ['utf8', 'utf16le', 'base64'] as const) {
-    it(`uploads a piped file whose header the program has read and put back, in ${encoding}`, async () => {
-      const client = await cluster.client();
-      const path = join(folder, encoding);
-      writeFileSync(path, 'ファイル'.repeat(999));
-      const file = createReadStream(path, { highWaterMark: 1_024, encoding });
-      await once(file, 'readable');
-      file.unshift(file.read(4), encoding);
-      await until(() => file.bytesRead > 1_024 || file.readableLength >= 1_024);
-      await nextIteration();
-      file.pipe(createHash('sha256'));
-      expect(await client.service(Files).storeText(file)).to.equal(readFileSync(path, encoding));
-    });
-  }
-
-  it('uploads what a named pipe delivers after the call, although a listener has had its start', async function () {
-    if (process.platform === 'win32') skip(this, 'Windows has no mkfifo');
+  it('rejects the output of a child that has exited before the call', async () => {
     const client = await cluster.client();
-    const path = join(folder, 'live');
-    execFileSync('mkfifo', [path]);
-    const [live, producer] = [createReadStream(path), createWriteStream(path)];
-    live.on('data', () => undefined);
-    producer.write('old');
-    await once(live, 'data');
-    const stored = client.service(Files).store(live);
-    producer.end('new');
-    expect(await stored).to.equal('new');
+    const child = spawn('echo', ['abc']);
+    await once(child, 'close');
+    expect((await errorOf(client.service(Files).store(child.stdout))).message).to.include('has taken a part');
+  });
+
+  it('rejects a readline interface that has dropped lines, but not one whose header an iterator has read', async () => {
+    const { storeText } = (await cluster.client()).service(Files);
+    const path = join(folder, 'lines');
+    writeFileSync(path, 'a\nb\nc\n');
+    const late = createInterface(createReadStream(path));
+    await once(late, 'line');
+    expect((await errorOf(storeText(late))).message).to.include('has taken a part');
+    const lines = createInterface(createReadStream(path))[Symbol.asyncIterator]();
+    await lines.next();
+    expect(await storeText(lines)).to.equal('bc');
+  });
+
+  it('splits a chunk of a byte stream that exceeds the size of a message, but no other message', async () => {
+    const { hash } = (await cluster.client()).service(Files);
+    const content = randomBytes(LIMITS.messageBytesDefault / 2 + 1).toString('hex');
+    const form = new FormData();
+    form.set('file', new Blob([content]));
+    const file = (await new Response(form).formData()).get('file') as File;
+    const digest = createHash('sha256').update(content).digest('hex');
+    for (const input of [file.stream(), new PassThrough().end(content), reopenable(() => file.stream())]) {
+      expect(await hash(input as Readable)).to.equal(digest);
+    }
+    expect((await errorOf(hash([Buffer.from(content)]))).reason).to.equal('MESSAGE_TOO_LARGE');
   });
 });

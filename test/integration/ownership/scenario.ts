@@ -141,8 +141,7 @@ export class Scenario {
       ...this.calls.flatMap(({ name, abort }) =>
         getEventListeners(abort.signal, 'abort').map(() => `a listener of ${name}`),
       ),
-      // Without a worker, nothing has read the inputs, so they wait for a retry.
-      ...(this.worker ? this.openStreams() : []),
+      ...this.openStreams(),
       ...this.pids.filter(isAlive).map((pid) => `the program ${pid}`),
     ];
   }

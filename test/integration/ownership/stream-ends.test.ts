@@ -1,9 +1,10 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { once } from 'node:events';
-import { createReadStream, readFileSync } from 'node:fs';
+import { createReadStream } from 'node:fs';
 import { createServer, request as httpRequest } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { Readable } from 'node:stream';
+import { createInterface } from 'node:readline';
+import { PassThrough, Readable } from 'node:stream';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { expect } from 'chai';
 import { LIMITS } from '../../../src/base/index.js';
@@ -19,7 +20,7 @@ import {
 import { type Handlers, type ServerInterceptor, serviceClient } from '../../../src/rpc/index.js';
 import { tracing } from '../../../src/tracing/index.js';
 import { errorOf } from '../cluster/support.js';
-import { collect, failureOf, Gate, MemoryWorld } from '../rpc/world.js';
+import { collect, Gate, MemoryWorld } from '../rpc/world.js';
 import { QUIET_SOURCES, SOURCE_FORMS } from './sources.js';
 
 const Streams = defineService('streams', {
@@ -65,13 +66,13 @@ describe('the ends of a stream', () => {
   }
 
   describe('an input', () => {
-    it('that cannot be opened fails a call that is waiting for its connection, and later ones', async () => {
-      const file = createReadStream('/no/such/file');
+    it('that cannot be opened fails a call that is waiting for its connection, or is made later', async () => {
+      const [file, failed] = [createReadStream('/no/such/file'), createReadStream('/no/such/file')];
       const { upload, echo } = connect();
-      for (const call of [() => upload(file, { waitForReady: true }), () => collect(echo(file))]) {
-        const error = await errorOf(call());
-        expect(error).to.include({ code: 'UNKNOWN', maybeExecuted: false, cause: file.errored });
-      }
+      const [error] = await Promise.all([errorOf(upload(file, { waitForReady: true })), once(failed, 'error')]);
+      expect(error).to.include({ code: 'UNKNOWN', maybeExecuted: false, cause: file.errored });
+      const later = await errorOf(collect(echo(failed)));
+      expect(later).to.include({ code: 'UNKNOWN', maybeExecuted: false, cause: failed.errored });
     });
 
     it('that is a web stream fails a waiting call with its error', async () => {
@@ -114,18 +115,40 @@ describe('the ends of a stream', () => {
       await ended.promise;
     });
 
-    it('that was not read can be used again immediately, and a generator at any time', async () => {
-      const { upload } = serve();
-      const stream = Readable.from([1, 2]);
-      expect(await world.run(upload(stream, ABORTED).catch(() => upload(stream)))).to.deep.equal([1, 2]);
-      const file = createReadStream(new URL(import.meta.url));
-      expect(await upload(file, ABORTED).catch(() => collect(file))).to.deep.equal([readFileSync(file.path)]);
-      const generator = (async function* () {
-        yield 3;
-      })();
-      await errorOf(upload(generator, ABORTED));
-      await nextIteration();
-      expect(await world.run(upload(generator))).to.deep.equal([3]);
+    for (const form of SOURCE_FORMS) {
+      it(`that is ${form} is closed if the call finds no worker, or its channel closes before the replies are read`, async () => {
+        const channel = world.channel();
+        const { upload, echo } = serviceClient(Streams, channel);
+        const [first, second] = [new Gate(), new Gate()];
+        await errorOf(world.run(upload(QUIET_SOURCES[form](first.open).messages, { waitForReady: true })));
+        await first.promise;
+        echo(QUIET_SOURCES[form](second.open).messages);
+        await channel.close();
+        await second.promise;
+      });
+    }
+
+    it('that is a readline interface is closed with its file', async () => {
+      const { upload } = serve({ upload: (inputs) => collect(inputs, 1) });
+      for (const options of [{}, ABORTED]) {
+        const file = new PassThrough();
+        const lines = createInterface(file);
+        const closed = once(lines, 'close');
+        const reply = upload(lines, options);
+        file.write('a\nb\n');
+        await world.run(Promise.allSettled([reply, closed]));
+        expect(file.destroyed).to.equal(true);
+      }
+    });
+
+    it('that wraps a stream is closed with it, although the call has read nothing', async () => {
+      for (const wrap of [(inner: Readable) => Readable.from(inner), (inner: Readable) => inner.map(String)]) {
+        const inner = Readable.from(Array(1_000).fill('x'));
+        const closed = new Promise((resolve) => inner.on('close', resolve));
+        await errorOf(connect().upload(wrap(inner), ABORTED));
+        await closed;
+        expect(inner.readableEnded).to.equal(false);
+      }
     });
 
     it('that an earlier call has closed is rejected, and not sent as an empty stream', async () => {
@@ -142,19 +165,6 @@ describe('the ends of a stream', () => {
       expect((await errorOf(world.run(upload(messages, { timeoutMs: 100 })))).reason).to.equal('DEADLINE');
       expect((await errorOf(world.run(upload(messages)))).reason).to.equal('INPUT_INVALID');
     });
-
-    for (const form of ['a Node.js stream', 'a web stream', 'events.on'] as const) {
-      it(`that is ${form} stays open for an immediate reader, and fails a later one`, async () => {
-        const { upload } = serve();
-        let closed = 0;
-        const [early, late] = [1, 2].map(() => QUIET_SOURCES[form](() => closed++).messages);
-        await upload(early!, ABORTED).catch(() => early![Symbol.asyncIterator]().next());
-        await errorOf(upload(late!, ABORTED));
-        await nextIteration();
-        expect((await failureOf(collect(late!))).message).to.match(/close|locked/);
-        expect(closed).to.equal(1);
-      });
-    }
 
     it('that is an HTTP request can still be answered', async () => {
       const { upload } = serve();
@@ -228,13 +238,18 @@ describe('the ends of a stream', () => {
       });
     }
 
-    it('keeps its class and its methods for an interceptor', async () => {
-      const decode: ServerInterceptor = (next) => (input, context) => {
-        const stream = next(input, context);
-        return stream instanceof ReadableStream ? stream.pipeThrough(new TextDecoderStream()) : [];
-      };
+    it('can be transformed by an interceptor', async () => {
+      const decode: ServerInterceptor = (next) => (input, context) =>
+        ReadableStream.from(next(input, context) as AsyncIterable<Buffer>).pipeThrough(new TextDecoderStream());
       const { feed } = serve({ feed: () => ReadableStream.from([Buffer.from('text')]) }, [decode]);
       expect(await world.run(collect(feed()))).to.deep.equal(['text']);
+    });
+
+    it('is not sent as an empty one if an earlier call has read it', async () => {
+      const cached = [1, 2].values();
+      const { feed } = serve({ feed: () => cached });
+      expect(await world.run(collect(feed()))).to.deep.equal([1, 2]);
+      expect((await errorOf(world.run(collect(feed())))).message).to.include('an earlier call has used');
     });
 
     it('is closed if an interceptor fails afterwards', async () => {

@@ -6,7 +6,6 @@ import { PassThrough, Readable, Stream } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { expect } from 'chai';
-import { LIMITS } from '../../../src/base/index.js';
 import { createClient } from '../../../src/http/browser/index.js';
 import {
   bidiStream,
@@ -64,6 +63,14 @@ const EAGER_SOURCES: Record<string, () => unknown> = {
   'an iterable emitter': () => emitLetters(new Feed()),
   'a legacy stream': () => emitLetters(Object.assign(new Stream(), { readable: true })),
   'a composed stream': () => watched().compose(wrapped),
+  'a mapped stream': () => watched().map((chunk) => chunk),
+  'a stream from a stream': () => Readable.from(watched()),
+  'a generator around a stream': () => wrapped(watched()),
+  'a generator around a readline interface': () => wrapped(lines()),
+  'an iterable around a stream'() {
+    const stream = watched();
+    return { [Symbol.asyncIterator]: () => wrapped(stream) };
+  },
   'a composed readline interface': () => Readable.from(lines()).compose(wrapped),
   'a reopenable stream with a listener': () => reopenable(async () => watched()),
   'a generator function': () => () => wrapped(watched()),
@@ -134,13 +141,13 @@ describe('the whole input', () => {
       }
     });
 
-    it(`arrives from ${name} in the retry of a call that has not read it`, async () => {
-      const input = open() as Input;
-      await errorOf(world.run(connect(slow).store(input, BRIEFLY)));
-      await nextIteration();
-      await world.pass(1_000);
-      serve();
-      expect(await world.run(connect().store(input))).to.equal('abc');
+    it(`arrives from ${name} in an interceptor's retry of a call that no worker has read`, async () => {
+      const later: ClientInterceptor = (next) => (request) =>
+        Promise.resolve(next({ ...request, options: { ...request.options, ...BRIEFLY } })).catch(() => {
+          serve();
+          return next({ ...request, options: { ...request.options, waitForReady: true } });
+        });
+      expect(await world.run(connect(later).store(open() as Input))).to.equal('abc');
     });
 
     it(`arrives from ${name} that a handler returns to a slow interceptor`, async () => {
@@ -167,66 +174,72 @@ describe('the whole input', () => {
     }
   });
 
-  const READERS: Record<string, (input: Readable) => unknown> = {
-    'pipes it': (input) => input.pipe(new PassThrough()),
-    'converts it to a web stream': (input) => Readable.toWeb(input),
-    async 'collects it with a listener'(input) {
-      const chunks: unknown[] = [];
-      await once(
-        input.on('data', (chunk) => chunks.push(chunk)),
-        'end',
+  it('is taken without a change to the methods of its source', async () => {
+    serve();
+    const methodsOf = (source: object) =>
+      Reflect.ownKeys(source).filter(
+        (key) => typeof Object.getOwnPropertyDescriptor(source, key)?.value === 'function',
       );
-      return chunks;
+    for (const open of Object.values(ONE_SHOT_SOURCES)) {
+      const input = open();
+      const before = methodsOf(input);
+      expect(await world.run(connect(slow).store(input))).to.equal('abc');
+      expect(methodsOf(input)).to.deep.equal(before);
+    }
+  });
+
+  const READERS: Record<string, (input: AsyncIterable<unknown>) => unknown> = {
+    'pipes it': (input) => Readable.from(input).pipe(new PassThrough()),
+    'converts it to a web stream': (input) => ReadableStream.from(input),
+    'collects it': (input) => collect(input),
+    async *'takes its first chunk, and passes the rest on after it'(input) {
+      const iterator = input[Symbol.asyncIterator]();
+      yield (await iterator.next()).value;
+      yield* { [Symbol.asyncIterator]: () => iterator };
     },
-    'peeks at it': (input) =>
-      new Promise((resolve) =>
-        input.once('data', (chunk) => {
-          input.pause().unshift(chunk);
-          resolve(input);
-        }),
-      ),
-    'takes its first chunk, and pipes the rest after it': (input) =>
-      new Promise((resolve) =>
-        input.once('data', (chunk) => {
-          const whole = new PassThrough();
-          whole.write(chunk);
-          resolve(input.pause().pipe(whole));
-        }),
-      ),
   };
   for (const [action, read] of Object.entries(READERS)) {
     it(`arrives through an interceptor that ${action}`, async () => {
       serve();
       const reading: ClientInterceptor = (next) => async (request) =>
-        next({ ...request, input: await read(request.input as Readable) });
+        next({ ...request, input: await read(request.input as AsyncIterable<unknown>) });
       for (const files of [connect(reading), connect((next) => slow(reading(next)))]) {
         for (const open of [letters, watched]) expect(await world.run(files.store(open()))).to.equal('abc');
       }
     });
   }
 
-  it('is rejected if an interceptor lets it flow before it passes it on', async () => {
+  it('is rejected if an interceptor reads from it and then passes it on', async () => {
     serve();
-    const counting: ClientInterceptor = (next) => (request) => {
-      (request.input as Readable).on('data', ignore);
+    const peeking: ClientInterceptor = (next) => async (request) => {
+      await (request.input as AsyncIterable<unknown>)[Symbol.asyncIterator]().next();
       return next(request);
     };
-    expect(await outcomeOf(connect(counting, slow).store(letters()))).to.equal('abc');
-    expect(await outcomeOf(connect((next) => counting(slow(next))).store(letters()))).to.equal('INPUT_INVALID');
+    expect(await outcomeOf(connect(peeking).store(letters()))).to.equal('INPUT_INVALID');
   });
 
-  it('is not taken from the rest of a stream that has flowed behind a wrapper, or in a server interceptor', async () => {
-    serve((next, { name }) =>
-      name === 'files.load'
-        ? (input, context) => nextIteration((next(input, context) as Readable).on('data', ignore))
-        : next,
-    );
-    const countAndWrap: ClientInterceptor = (next) => (request) =>
-      next({ ...request, input: wrapped((request.input as Readable).on('data', ignore)) });
-    expect(await outcomeOf(connect(countAndWrap, slow).store(letters()))).to.equal('INPUT_INVALID');
-    expect((await errorOf(world.run(collect(connect().load('a resumed stream'))))).message).to.include(
-      'has taken a part',
-    );
+  it('is rejected if the program takes a part during the call', async () => {
+    serve();
+    const input = Readable.from([...'abc']);
+    const stored = connect(slow).store(input);
+    await collect(input.iterator({ destroyOnReturn: false }), 1);
+    expect(await outcomeOf(stored)).to.equal('INPUT_INVALID');
+  });
+
+  it('is not taken from the rest of any stream that has flowed before the call', async () => {
+    serve();
+    const input = new PassThrough().on('data', ignore);
+    input.write('a');
+    await nextIteration();
+    expect(await outcomeOf(connect().store(input.end('bc')))).to.equal('INPUT_INVALID');
+  });
+
+  it('is the rest of a stream whose header a listener has taken on purpose', async () => {
+    serve();
+    const input = new PassThrough();
+    input.write('header');
+    await new Promise((resolve) => input.once('data', () => resolve(input.pause())));
+    expect(await outcomeOf(connect().store(input.end('abc')))).to.equal('abc');
   });
 
   it('is not taken from the rest of a file that has flowed before the call', async () => {
@@ -266,7 +279,7 @@ describe('the whole input', () => {
     const pipe: ClientInterceptor = (next) => (request) => {
       const withHeader = new PassThrough();
       withHeader.write('header');
-      return next({ ...request, input: (request.input as Readable).pipe(withHeader) });
+      return next({ ...request, input: Readable.from(request.input as Input).pipe(withHeader) });
     };
     failAfter = 9;
     expect(await outcomeOf(connect((next) => retry(pipe(next))).store(letters()))).to.equal('INPUT_INVALID');
@@ -274,7 +287,7 @@ describe('the whole input', () => {
 
   it('can be discarded by an interceptor', async () => {
     const cache: ClientInterceptor = () => (request) =>
-      once((request.input as Readable).resume(), 'end').then(() => 'cached');
+      collect(request.input as AsyncIterable<unknown>).then(() => 'cached');
     expect(await outcomeOf(connect(cache).store(letters()))).to.equal('cached');
   });
 
@@ -287,16 +300,6 @@ describe('the whole input', () => {
     expect(await outcomeOf(files.store(outbox))).to.equal('');
   });
 
-  it('reaches the listener of a readline interface if no retry comes', async () => {
-    let count = 0;
-    const input = createInterface(Readable.from(Array(4).fill('x\n'.repeat(1_000)))).on('line', () => count++);
-    const closed = once(input, 'close');
-    await errorOf(world.run(connect().store(input, BRIEFLY)));
-    await nextIteration();
-    await Promise.all([closed, world.pass(LIMITS.unreadInputGraceMs)]);
-    expect(count).to.equal(4_000);
-  });
-
   it('reaches its other pipe as soon as the call has failed, and a retry is then rejected', async () => {
     const input = letters();
     const copy = collect(input.pipe(new PassThrough()));
@@ -306,38 +309,11 @@ describe('the whole input', () => {
     expect(await outcomeOf(connect().store(input))).to.equal('INPUT_INVALID');
   });
 
-  it('reaches its listener if no retry comes', async () => {
-    const seen: unknown[] = [];
-    const input = letters().on('data', (chunk) => seen.push(chunk));
-    await errorOf(world.run(connect().store(input, BRIEFLY)));
-    await nextIteration();
-    await Promise.all([once(input, 'close'), world.pass(LIMITS.unreadInputGraceMs)]);
-    expect(textOf(seen)).to.equal('abc');
-  });
-
-  it('of a queue that is an emitter stays open if the call has not read it', async () => {
-    let isClosed = false;
-    const iterator = {
-      next: () => new Promise(ignore),
-      async return() {
-        isClosed = true;
-        return { done: true };
-      },
-    };
-    const queue = Object.assign(new EventEmitter(), { [Symbol.asyncIterator]: () => ({ ...iterator }) });
-    await errorOf(world.run(connect().store(queue as never, BRIEFLY)));
-    await nextIteration();
-    await world.pass(2 * LIMITS.unreadInputGraceMs);
-    expect(isClosed).to.equal(false);
-  });
-
-  it("of an emitter that passes on another's events stops listening if no retry comes", async () => {
+  it("of an emitter that passes on another's events stops listening when the call fails", async () => {
     const inner = new EventEmitter();
     const outer = Object.assign(new EventEmitter(), { [Symbol.asyncIterator]: () => on(inner, 'row') });
     await errorOf(world.run(connect().store(outer, BRIEFLY)));
     await nextIteration();
-    expect(inner.listenerCount('row')).to.equal(1);
-    await world.pass(2 * LIMITS.unreadInputGraceMs);
     expect(inner.listenerCount('row')).to.equal(0);
   });
 
@@ -347,29 +323,19 @@ describe('the whole input', () => {
     expect(await world.run(Promise.all([files.store(feed), files.store(feed)]))).to.deep.equal(['abc', 'abc']);
   });
 
-  it('of a byte stream is not divided between calls, nor sent again as an empty one', async () => {
-    serve();
-    const [sent, files] = [letters(), connect()];
-    for (const { store } of [files, connect(wrap)]) {
-      const shared = letters();
-      const outcomes = await world.run(
-        Promise.all([store(shared), store(shared)].map((call) => call.catch(() => 'failed'))),
-      );
-      expect(outcomes).to.include('failed');
-      expect(['abc', 'failed']).to.include.members(outcomes);
-    }
-    expect([await outcomeOf(files.store(sent)), await outcomeOf(files.store(sent))]).to.deep.equal([
-      'abc',
-      'INPUT_INVALID',
-    ]);
-  });
-
-  it('of a generator may be divided between calls', async () => {
-    serve();
-    const [work, files] = [wrapped('abc'), connect()];
-    const parts = await world.run(Promise.all([files.store(work), files.store(work)]));
-    expect([...parts.join('')]).to.have.members([...'abc']);
-  });
+  for (const [name, open] of Object.entries(ONE_SHOT_SOURCES).filter(([each]) => !each.includes('around'))) {
+    it(`of ${name} is not divided between calls, nor sent again as an empty one`, async () => {
+      serve();
+      for (const { store } of [connect(), connect(wrap)]) {
+        const shared = open();
+        expect(await Promise.all([outcomeOf(store(shared)), outcomeOf(store(shared))])).to.have.members([
+          'abc',
+          'INPUT_INVALID',
+        ]);
+        expect((await errorOf(world.run(store(shared)))).message).to.include('reopenable');
+      }
+    });
+  }
 
   describe('is not replaced by its rest in a retry', () => {
     for (const [name, open] of Object.entries(ONE_SHOT_SOURCES)) {
@@ -396,6 +362,14 @@ describe('the whole input', () => {
         }
       });
     }
+
+    it('with a hand-written cursor that a call without a worker has closed', async () => {
+      const rows = wrapped('abc');
+      const cursor = { next: () => rows.next(), return: () => rows.return(), [Symbol.asyncIterator]: () => cursor };
+      await errorOf(world.run(connect().store(cursor, BRIEFLY)));
+      serve();
+      expect((await errorOf(world.run(connect().store(cursor)))).message).to.include('reopenable');
+    });
 
     it('with the iterator of events.on', async () => {
       serve();
@@ -438,29 +412,20 @@ describe('the whole input', () => {
     });
   });
 
-  it('is sent again if it starts again, or was empty', async () => {
+  it('is sent again if it is a collection or reopenable', async () => {
     serve();
+    const restartable = { [Symbol.asyncIterator]: () => wrapped('abc') };
     for (const files of [connect(retry), connect(retry, wrap), connect(wrapAndRetry)]) {
-      let rest = ''[Symbol.iterator]();
-      const rewinding = {
-        next: () => rest.next(),
-        [Symbol.iterator]() {
-          rest = 'abc'[Symbol.iterator]();
-          return this;
-        },
-      };
-      const outcomes: unknown[] = [];
-      for (const input of [
-        [...'abc'],
-        { [Symbol.asyncIterator]: () => wrapped('abc') },
-        rewinding,
-        wrapped(''),
-        new Blob([]).stream(),
-      ]) {
+      for (const input of [[...'abc'], reopenable(letters), reopenable(() => restartable)]) {
         failAfter = 9;
-        outcomes.push(await outcomeOf(files.store(input)));
+        expect(await outcomeOf(files.store(input))).to.equal('abc');
       }
-      expect(outcomes).to.deep.equal(['abc', 'abc', 'abc', '', '']);
     }
+  });
+
+  it('of an iterable that starts again reaches one successful call after another', async () => {
+    serve();
+    const [input, { store }] = [{ [Symbol.asyncIterator]: () => wrapped('abc') }, connect()];
+    expect([await outcomeOf(store(input)), await outcomeOf(store(input))]).to.deep.equal(['abc', 'abc']);
   });
 });

@@ -239,33 +239,17 @@ describe('an abort during a client interceptor', () => {
     expect((await errorOf(aborted((options) => collect(shop.list('', options))))).code).to.equal('CANCELLED');
   });
 
-  it('lets a retry with the same input wait for the interceptor only until its timeout', async () => {
+  it('rejects a retry with the same input, which the interceptor may yet read', async () => {
     const [shop, input] = [connect(withToken), numbers()];
     await errorOf(aborted((options) => shop.add(input, options)));
     const error = await errorOf(world.run(shop.add(input, { timeoutMs: 500 })));
-    expect(error).to.include({ reason: 'DEADLINE', maybeExecuted: false });
-    expect(error.message).to.include('open the input again');
+    expect(error).to.include({ reason: 'INPUT_INVALID', maybeExecuted: false });
+    expect(error.message).to.include('reopenable');
   });
 
   it('reaches an outer interceptor as the error of next, even if that one builds new options', async () => {
     const fallback: ClientInterceptor = (next) => (request) =>
       Promise.resolve(next({ ...request, options: { signal: request.options.signal } })).catch(() => 7);
     expect(await aborted((options) => connect(fallback, withToken).pay('', options))).to.equal(7);
-  });
-
-  it('does not let the interceptor take a part of the input of a retry', async () => {
-    const collecting: ClientInterceptor = (next) => async (request) =>
-      next({ ...request, input: await collect(request.input as AsyncIterable<number>) });
-    for (const [inner, expected] of [
-      [(next) => next, [1, 2]],
-      [collecting, 'INPUT_INVALID'],
-    ] as [ClientInterceptor, unknown][]) {
-      token = new Gate();
-      const [shop, input] = [connect((next) => withToken(inner(next))), numbers()];
-      await errorOf(aborted((options) => shop.add(input, options)));
-      const retried = shop.add(input).catch(({ reason }) => reason);
-      token.open();
-      expect(await world.run(retried)).to.deep.equal(expected);
-    }
   });
 });

@@ -33,10 +33,10 @@ describe('the retry of an upload whose input an interceptor wraps', () => {
     expect((await errorOf(client.service(Albums).buffered(chunksOf(), UNROUTABLE))).reason).to.equal('INPUT_INVALID');
   });
 
-  it('sends an input that is reopenable, or unbuffered and unread', async () => {
+  it('sends an input that is reopenable', async () => {
     const service = (await cluster.client({ interceptors: [retry, wrap] })).service(Albums);
     const input = reopenable(() => chunksOf());
     expect(await service.buffered(input, UNROUTABLE)).to.equal('abc');
-    expect(await service.plain(chunksOf(), UNROUTABLE)).to.equal('abc');
+    expect(await service.plain(input, UNROUTABLE)).to.equal('abc');
   });
 });

@@ -166,7 +166,7 @@ for (const [place, implementation] of Object.entries(PLACES)) {
         ['store', LINES, 'needs a request'],
         ['store?flotilla-request={', BYTES, 'cannot be read'],
         ['store?flotilla-request={}', BYTES, 'album: '],
-        [`plain${QUERY}`, BYTES, 'takes no flotilla-request'],
+        [`plain${QUERY}`, BYTES, 'takes no request'],
       ] as const) {
         const [status, message] = await post(path, type, '');
         expect(message).to.include(problem);

@@ -31,6 +31,8 @@ export const SOURCES = {
   'gzip and gunzip': (content) => ({ open: () => content.file().pipe(createGzip()).pipe(createGunzip()) }),
   // When a child exits, Node.js discards the output that nothing is reading.
   'child process': (content) => ({ open: () => spawn('cat', [content.save()]).stdout }),
+  'stream from a child process': (content) => ({ open: () => Readable.from(spawn('cat', [content.save()]).stdout) }),
+  'generator around a child process': (content) => ({ open: () => relay(spawn('cat', [content.save()]).stdout) }),
   'watched HTTP request': async (content) => {
     const incoming = await receiveRequest(content.bytes);
     return { open: () => content.watch(incoming) };
@@ -49,6 +51,7 @@ export const SOURCES = {
   // The call may abandon a file and open another, so this listener is not checked.
   'reopenable watched file': (content) => ({ open: () => reopenable(() => content.file().on('data', ignore)) }),
   'composed watched file': (content) => ({ open: () => content.watch(content.file()).compose(relay) }),
+  'mapped watched file': (content) => ({ open: () => content.watch(content.file()).map((chunk) => chunk) }),
   'legacy stream': (content) => ({ open: () => legacyStream(content.file()) }),
 } satisfies Record<string, (content: Content) => Source | Promise<Source>>;
 

@@ -2,8 +2,8 @@ import { expect } from 'chai';
 import { pause } from '../../../src/base/index.js';
 import { Congestion } from '../../../src/rpc/channel/uploads/congestion.js';
 import { UploadFlow } from '../../../src/rpc/channel/uploads/flow.js';
+import type { UploadTicket } from '../../../src/rpc/channel/uploads/ticket.js';
 import { Turns } from '../../../src/rpc/channel/uploads/turns.js';
-import type { Upload } from '../../../src/rpc/channel/uploads/upload.js';
 import { UploadQueue } from '../../../src/rpc/channel/uploads/upload-queue.js';
 import { type Mutant, violationOf } from '../mutation.js';
 import { around } from '../queue/mutants.js';
@@ -25,7 +25,7 @@ const MUTANTS: readonly Mutant[] = [
     name: 'ignores fairness keys',
     breaks: /a key below its share/,
     install: () =>
-      around(UploadQueue, 'add', (_queue, proceed, upload: Upload) => {
+      around(UploadQueue, 'add', (_queue, proceed, upload: UploadTicket) => {
         Object.assign(upload, { fairnessKey: '' });
         return proceed();
       }),

@@ -3,7 +3,7 @@ import { RpcError } from '../../../src/base/index.js';
 import { CallLoop } from '../../../src/client/calls/call-loop.js';
 import { WorkerSet } from '../../../src/client/workers/worker-set.js';
 import { HttpExchange } from '../../../src/http/exchange.js';
-import { hasStreamInput, MessageSource, ResendableSource } from '../../../src/rpc/index.js';
+import { hasStreamInput, MessageSource, Upload } from '../../../src/rpc/index.js';
 import { MessageQueue } from '../../../src/rpc/messages/queue.js';
 import { ConnectionCalls } from '../../../src/rpc/server/connection-calls.js';
 import { ClientHandshake } from '../../../src/transport/memory/handshake.js';
@@ -38,8 +38,8 @@ export const MUTANTS: readonly ProgramMutant[] = [
     breaks: violationOf('an orderly drain fails no call'),
     kinds: ['deploy', 'deploy'],
     install: () =>
-      replaceGetter(ResendableSource.prototype, 'isResendable', function isUnread(this: ResendableSource) {
-        return !this.isOpened;
+      replaceGetter(Upload.prototype, 'isReplayable', function isUnread(this: Upload) {
+        return !Reflect.get(this, 'isRead');
       }),
   },
   {

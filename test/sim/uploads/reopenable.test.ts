@@ -45,7 +45,7 @@ describe('an upload with a reopenable input', () => {
     const same = chunks(3);
     const failed = errorOf(photos.store({ request: 'a', messages: reopenable(() => same) }));
     await crashRunningWorker();
-    expect((await cluster.run(failed)).message).to.include('a new stream or iterator each time');
+    expect((await cluster.run(failed)).message).to.include('an earlier call has used this stream or iterator');
   });
 
   it('closes an input that opens after the call has ended', async () => {

@@ -1,6 +1,6 @@
 import { LIMITS } from '../../../base/index.js';
 import { LoadShedder, timeoutOf } from '../../overload/load-shedder.js';
-import type { Transfer, Upload } from './upload.js';
+import type { Transfer, UploadTicket } from './ticket.js';
 
 /** What a channel has learnt about a method whose requests have timed out on a busy link. */
 export class Congestion {
@@ -12,7 +12,7 @@ export class Congestion {
   private largestBytes: number | undefined;
 
   /** Records a call that has not waited, and for which an equal share of the link was too little. */
-  onCrowdedOut(upload: Upload, { sentBytes, isDemoted }: Transfer, nowMs: number): void {
+  onCrowdedOut(upload: UploadTicket, { sentBytes, isDemoted }: Transfer, nowMs: number): void {
     this.shedder.onMiss(upload, nowMs);
     const bytesPerMs = Math.max(sentBytes, isDemoted ? LIMITS.transferBytes : 0) / timeoutOf(upload);
     this.recentBytesPerMs = ((this.recentBytesPerMs ?? bytesPerMs) + bytesPerMs) / 2;
@@ -26,7 +26,7 @@ export class Congestion {
   }
 
   /** What an equal share of the link carries within a call's timeout. A request up to this size succeeds without a turn. */
-  shareBytes(upload: Upload): number {
+  shareBytes(upload: UploadTicket): number {
     return Math.max(SHARE_BYTES_MIN, this.shareBytesPerMs * timeoutOf(upload));
   }
 

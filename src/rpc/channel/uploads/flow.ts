@@ -2,7 +2,7 @@ import type { RpcError, Tally } from '../../../base/index.js';
 import type { CallGroup } from '../../overload/call-groups.js';
 import { shedError } from '../../overload/errors.js';
 import type { Congestion } from './congestion.js';
-import type { Upload, UploadOutcome } from './upload.js';
+import type { UploadOutcome, UploadTicket } from './ticket.js';
 
 /**
  * The queued calls of one method and fairness key. They are shed for their own missed deadlines and durations. They always start
@@ -11,8 +11,8 @@ import type { Upload, UploadOutcome } from './upload.js';
 export class UploadFlow {
   readonly congestion: Congestion;
   /** The oldest first. */
-  readonly waiting: Upload[] = [];
-  private readonly calls = new Map<Upload, QueuedCall>();
+  readonly waiting: UploadTicket[] = [];
+  private readonly calls = new Map<UploadTicket, QueuedCall>();
   private readonly group: CallGroup;
   /** Shared by all flows of the queue. */
   private readonly waitingByMethod: Tally;
@@ -28,7 +28,7 @@ export class UploadFlow {
     return this.calls.size === 0;
   }
 
-  add(upload: Upload, waiter: UploadWaiter): void {
+  add(upload: UploadTicket, waiter: UploadWaiter): void {
     this.group.enter(upload);
     this.waiting.push(upload);
     this.waitingByMethod.add(upload.method, 1);
@@ -36,8 +36,8 @@ export class UploadFlow {
   }
 
   /** Rejects the calls that cannot meet their deadline, and returns the last of them. */
-  shed(nowMs: number): Upload | undefined {
-    let shed: Upload | undefined;
+  shed(nowMs: number): UploadTicket | undefined {
+    let shed: UploadTicket | undefined;
     while (this.waiting[0] !== undefined && this.group.sheds(this.waiting[0], nowMs)) {
       shed = this.waiting[0];
       this.dequeue(shed);
@@ -60,7 +60,7 @@ export class UploadFlow {
     }
   }
 
-  start(upload: Upload, nowMs: number): void {
+  start(upload: UploadTicket, nowMs: number): void {
     const call = this.calls.get(upload) as QueuedCall;
     this.group.onStart(upload, nowMs);
     this.dequeue(upload);
@@ -69,7 +69,7 @@ export class UploadFlow {
   }
 
   /** Returns false if the call has bypassed the queue. */
-  onEnd(upload: Upload, outcome: UploadOutcome, nowMs: number): boolean {
+  onEnd(upload: UploadTicket, outcome: UploadOutcome, nowMs: number): boolean {
     const dequeuedMs = this.calls.get(upload)?.dequeuedMs;
     if (!this.calls.delete(upload)) return false;
     if (dequeuedMs === undefined) {
@@ -82,7 +82,7 @@ export class UploadFlow {
     return true;
   }
 
-  private dequeue(upload: Upload): void {
+  private dequeue(upload: UploadTicket): void {
     const index = this.waiting.indexOf(upload);
     if (index < 0) return;
     this.waiting.splice(index, 1);

@@ -1,24 +1,24 @@
 import { type Clock, pause } from '../../../base/index.js';
 import { capturedBytes } from '../../messages/encoding.js';
-import type { ResendableSource } from '../../messages/resendable-source.js';
+import type { AttemptMessages } from '../../messages/upload.js';
 import { timeoutOf } from '../../overload/load-shedder.js';
 import { FRAME_HEADER_BYTES } from '../../wire/frame.js';
-import type { Upload } from './upload.js';
+import type { UploadTicket } from './ticket.js';
 
 /**
- * Finds out whether a stream needs more than `shareBytes` before its deadline, by reading its first messages. They stay in
- * `source` for the call, and so does an error. A stream that ends earlier, or whose producer is too slow, is not large.
+ * Finds out whether a stream needs more than `shareBytes` before its deadline, by reading its first messages. Their `Upload` keeps
+ * them for the call, and also an error. A stream that ends earlier, or whose producer is too slow, is not large.
  *
  * @returns a function that stops reading, after which `onResult` is not called
  */
 export function readAhead(
   clock: Clock,
-  source: ResendableSource,
-  upload: Upload,
+  peek: Peek,
+  upload: UploadTicket,
   shareBytes: number,
   onResult: (isLarge: boolean) => void,
 ): () => void {
-  const messages = source.beginAttempt(() => decide(true));
+  const messages = peek(() => decide(true));
   // A slow producer must not use up the call's `queueTimeoutMs` here.
   const queueLeftMs = (upload.queueBudget?.endMs ?? Number.POSITIVE_INFINITY) - upload.startedAtMs;
   const availableMs = Math.min(timeoutOf(upload), Math.max(1, queueLeftMs));
@@ -61,6 +61,9 @@ export function readAhead(
   exceedsShare().then(decide, () => decide(false));
   return stop;
 }
+
+/** Begins a read of a call's messages that the call repeats. `onLimit` is called when no more can be kept. */
+export type Peek = (onLimit: () => void) => AttemptMessages;
 
 /** How often the producer's pace is checked within a timeout. */
 const PACE_CHECKS = 10;

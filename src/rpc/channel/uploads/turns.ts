@@ -1,7 +1,7 @@
 import { LIMITS } from '../../../base/index.js';
 import { timeoutOf } from '../../overload/load-shedder.js';
 import type { Congestion } from './congestion.js';
-import type { Transfer, Upload } from './upload.js';
+import type { Transfer, UploadTicket } from './ticket.js';
 
 /**
  * Decides when the next request may leave the queue. It waits only while those before it keep the link busy, so neither a slow
@@ -11,7 +11,7 @@ import type { Transfer, Upload } from './upload.js';
  * queued, such as one without a deadline. Alongside rivals, several turns therefore run concurrently.
  */
 export class Turns {
-  private readonly turns = new Map<Upload, Turn>();
+  private readonly turns = new Map<UploadTicket, Turn>();
   /** The open streams that have no turn. */
   private readonly others = new Set<Transfer>();
   private rivals = 0;
@@ -32,7 +32,7 @@ export class Turns {
   }
 
   /** @param account is charged for the bytes that the request sends */
-  begin(upload: Upload, congestion: Congestion, account: Turn['account'], nowMs: number): void {
+  begin(upload: UploadTicket, congestion: Congestion, account: Turn['account'], nowMs: number): void {
     const { concurrency } = this;
     const backlogBytes = upload.knownBytes;
     this.turns.set(upload, {
@@ -46,7 +46,7 @@ export class Turns {
     });
   }
 
-  onOpened(upload: Upload, transfer: Transfer): void {
+  onOpened(upload: UploadTicket, transfer: Transfer): void {
     if (!this.turns.has(upload)) {
       this.others.add(transfer);
       return;
@@ -56,7 +56,7 @@ export class Turns {
     for (const holder of this.turns.keys()) holder.transfer?.setBulk(yields);
   }
 
-  onEnd(upload: Upload, nowMs: number): void {
+  onEnd(upload: UploadTicket, nowMs: number): void {
     if (upload.transfer !== undefined) this.others.delete(upload.transfer);
     const turn = this.turns.get(upload);
     if (turn === undefined) return;
@@ -98,7 +98,7 @@ export class Turns {
     return sending < this.concurrency || backlogBytes < OVERLAP_BYTES + 2 * this.polledBytes;
   }
 
-  private charge({ transfer }: Upload, turn: Turn): void {
+  private charge({ transfer }: UploadTicket, turn: Turn): void {
     const bytes = (transfer?.sentBytes ?? 0) - turn.sentBytes;
     turn.sentBytes += bytes;
     turn.account.servedBytes += bytes;

@@ -1,13 +1,12 @@
 import { type Clock, RpcError } from '../../../base/index.js';
 import type { CallOptions } from '../../caller.js';
-import type { ResendableSource } from '../../messages/resendable-source.js';
 import { LANE_PAYLOAD_MAX } from '../../wire/frame.js';
 import { watchSignals } from '../call.js';
 import type { CallAdmission, CallAwaitingConnection } from '../call-admission.js';
 import { Congestion } from './congestion.js';
 import type { UploadWaiter } from './flow.js';
-import { readAhead } from './read-ahead.js';
-import type { Upload } from './upload.js';
+import { type Peek, readAhead } from './read-ahead.js';
+import type { UploadTicket } from './ticket.js';
 import type { UploadQueue } from './upload-queue.js';
 
 /** Decides whether a call of any kind opens its stream now, or first waits in the {@link UploadQueue}. */
@@ -25,19 +24,14 @@ export class UploadAdmission {
   /**
    * Calls one method of `call`, perhaps before it returns.
    *
-   * @param keepInput for a stream of requests, returns it in a form that can be read twice
+   * @param peek set for a stream of requests
    */
-  admit(
-    upload: Upload,
-    options: CallOptions | undefined,
-    call: UploadWaiter,
-    keepInput?: () => ResendableSource,
-  ): void {
+  admit(upload: UploadTicket, options: CallOptions | undefined, call: UploadWaiter, peek?: Peek): void {
     // Sharing the link with more and more requests would be a wait that `queueTimeoutMs` cannot see.
     const needsTurn = Number.isFinite(upload.queueBudget?.endMs) && upload.knownBytes > LANE_PAYLOAD_MAX;
     const congestion = this.queue.congestionFor(upload) ?? (needsTurn ? new Congestion() : undefined);
     const shareBytes = needsTurn ? 0 : (congestion?.shareBytes(upload) ?? 0);
-    if (congestion === undefined || (keepInput === undefined && upload.knownBytes <= shareBytes)) {
+    if (congestion === undefined || (peek === undefined && upload.knownBytes <= shareBytes)) {
       call.start();
       return;
     }
@@ -50,13 +44,13 @@ export class UploadAdmission {
     });
     if (hasFailed) return;
     const onSized = (isLarge: boolean): void => (isLarge ? this.queue.add(upload, congestion, waiter) : waiter.start());
-    if (keepInput === undefined) onSized(true);
-    else stopReading = readAhead(this.clock, keepInput(), upload, shareBytes, onSized);
+    if (peek === undefined) onSized(true);
+    else stopReading = readAhead(this.clock, peek, upload, shareBytes, onSized);
   }
 
   /** The call also waits in `admission`, which ends it when it times out or is cancelled, or when the channel closes. */
   private wait(
-    { deadlineMs, queueBudget }: Upload,
+    { deadlineMs, queueBudget }: UploadTicket,
     options: CallOptions | undefined,
     start: () => void,
     fail: (error: RpcError) => void,

@@ -3,8 +3,8 @@ import { CallGroups } from '../../overload/call-groups.js';
 import { timeoutOf } from '../../overload/load-shedder.js';
 import { Congestion } from './congestion.js';
 import { UploadFlow, type UploadWaiter } from './flow.js';
+import type { Transfer, UploadOutcome, UploadTicket } from './ticket.js';
 import { Turns } from './turns.js';
-import type { Transfer, Upload, UploadOutcome } from './upload.js';
 
 /**
  * The large requests of a channel that wait to be sent. Normally none does, and they share the connection equally. But when
@@ -35,7 +35,7 @@ export class UploadQueue {
   }
 
   /** The congestion that threatens a new call. If the call is larger than its share, it must be passed to {@link add}. */
-  congestionFor(upload: Upload): Congestion | undefined {
+  congestionFor(upload: UploadTicket): Congestion | undefined {
     const nowMs = upload.startedAtMs;
     const congestion = this.congestions.get(upload.method);
     if (congestion === undefined) return undefined;
@@ -49,7 +49,7 @@ export class UploadQueue {
     return this.waitingByMethod.of(method) > 0;
   }
 
-  add(upload: Upload, congestion: Congestion, waiter: UploadWaiter): void {
+  add(upload: UploadTicket, congestion: Congestion, waiter: UploadWaiter): void {
     const tenant = this.tenants.get(upload.fairnessKey) ?? {
       // Otherwise keys that come and go would always be ahead of the others.
       servedBytes: this.servedBytes + upload.knownBytes,
@@ -68,13 +68,13 @@ export class UploadQueue {
   }
 
   /** Records that a call has opened its stream, whether it has waited or not. */
-  onOpened(upload: Upload, transfer: Transfer): void {
+  onOpened(upload: UploadTicket, transfer: Transfer): void {
     upload.transfer = transfer;
     this.turns.onOpened(upload, transfer);
   }
 
   /** Records the end of any call, whether it has waited or not. */
-  onEnd(upload: Upload, outcome: UploadOutcome): void {
+  onEnd(upload: UploadTicket, outcome: UploadOutcome): void {
     const { method, fairnessKey, transfer } = upload;
     const nowMs = this.clock.nowMs();
     const tenant = this.tenants.get(fairnessKey);
@@ -142,7 +142,7 @@ export class UploadQueue {
   }
 
   /** Returns a flow's oldest call that can meet its deadline, and sheds those before it. */
-  private nextOf(flow: UploadFlow, nowMs: number): Upload | undefined {
+  private nextOf(flow: UploadFlow, nowMs: number): UploadTicket | undefined {
     const shed = flow.shed(nowMs);
     // The queue must not prolong an overload that it may be causing itself.
     if (shed !== undefined && !this.turns.isOutnumbered) flow.congestion.shedder.onMiss(shed, nowMs);

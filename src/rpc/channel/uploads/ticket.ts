@@ -2,7 +2,7 @@ import type { TimedCall } from '../../overload/load-shedder.js';
 import type { QueueBudget } from '../../queue-budget.js';
 
 /** The request of a call that has its own stream: one message, or a stream of them. */
-export interface Upload extends TimedCall {
+export interface UploadTicket extends TimedCall {
   readonly method: string;
   readonly fairnessKey: string;
   readonly isBidirectional: boolean;
@@ -13,7 +13,7 @@ export interface Upload extends TimedCall {
   transfer?: Transfer;
 }
 
-/** The progress of an {@link Upload}. */
+/** The progress of an {@link UploadTicket}. */
 export interface Transfer {
   readonly sentBytes: number;
   /** What the producer has written and the transport has not accepted yet. */
