@@ -45,7 +45,7 @@ export class Attempts {
   /** Whether the peer has rejected the operation as 0-RTT data. */
   private waitsForHandshake = false;
   private readonly policy: RetryPolicy;
-  readonly deadlineMs: number;
+  deadlineMs: number;
   private retries = 0;
   /** Attempts that were started alongside another one. */
   private extras = 0;

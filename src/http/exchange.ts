@@ -41,8 +41,6 @@ export class HttpExchange {
   private stallTimer: Timer | undefined;
   private timeoutMs: number | undefined;
   private deadlineMs: number | undefined;
-  /** Set for an upload without a deadline: how long the worker may take to read on, or to reply. */
-  private workerTimeoutMs: number | undefined;
   private reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
   private isReleased = false;
   /** Why the gateway has aborted the call. */
@@ -61,7 +59,7 @@ export class HttpExchange {
     if (header !== null) this.startDeadline(header);
     const { signal } = this;
     signal.throwIfAborted();
-    this.expect('authentication', this.settings.stallTimeoutMs);
+    this.expect('authentication');
     const result = await new Promise<T>((resolve, reject) => {
       signal.addEventListener('abort', reject);
       steps().then(resolve, reject);
@@ -73,16 +71,15 @@ export class HttpExchange {
   /** The request's body. It may take any time as long as it makes progress. Reading fails once the call has ended. */
   async *body(): AsyncGenerator<Uint8Array> {
     this.signal.throwIfAborted();
-    const { stallTimeoutMs } = this.settings;
     const reader = this.request.body?.getReader();
     this.reader = reader;
-    this.expect('more of the request body', stallTimeoutMs);
+    this.expect('more of the request body');
     for (let next = await reader?.read(); next?.done === false; next = await reader?.read()) {
-      this.expect('the worker to read the upload', this.workerTimeoutMs);
+      this.stallTimer?.cancel();
       yield next.value;
-      this.expect('more of the request body', stallTimeoutMs);
+      this.expect('more of the request body');
     }
-    this.expect('the reply to the upload', this.workerTimeoutMs);
+    this.stallTimer?.cancel();
   }
 
   callOptions(headers: Record<string, string>): ClusterCallOptions {
@@ -97,20 +94,12 @@ export class HttpExchange {
       signal: this.signal,
       timeoutMs,
       isTimeoutUntrusted: timeoutMs !== undefined,
+      isInputTimed: true,
       fairnessKey,
       headers,
       onHeaders,
       onCarrier: () => onHeaders({}),
     };
-  }
-
-  /** Like {@link callOptions}, but the default timeout applies to each wait for the worker instead of the whole call. */
-  uploadOptions(headers: Record<string, string>, defaultTimeoutMs: number): ClusterCallOptions {
-    const options = this.callOptions(headers);
-    if (options.timeoutMs !== undefined) return options;
-    this.workerTimeoutMs = defaultTimeoutMs;
-    this.expect('a worker', defaultTimeoutMs);
-    return Object.assign(options, { timeoutMs: 0 });
   }
 
   /** The handler's headers that the HTTP client may receive. */
@@ -190,7 +179,8 @@ export class HttpExchange {
   }
 
   /** Ends the previous wait and starts the next one. */
-  private expect(what: string, timeoutMs: number | undefined): void {
+  private expect(what: string): void {
+    const timeoutMs = this.settings.stallTimeoutMs;
     this.stallTimer?.cancel();
     if (!timeoutMs || this.isReleased) return;
     this.stallTimer = setLivenessTimer(systemClock, timeoutMs, () =>

@@ -99,9 +99,7 @@ async function respond(
   const { input } = call;
   if (!isUpload) exchange.input = input;
   const reply = isUpload
-    ? await client
-        .clientStream(call.method, input as Messages, exchange.uploadOptions(headers, client.timeoutMs))
-        .catch(rejectLargeUpload)
+    ? await client.clientStream(call.method, input as Messages, exchange.callOptions(headers)).catch(rejectLargeUpload)
     : await client.unary(method, input, exchange.callOptions(headers));
   exchange.release();
   if (format === 'connect') return endedResponse(exchange, [reply]);

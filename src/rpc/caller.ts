@@ -30,7 +30,10 @@ import { hasRequest, isSource, type Messages } from './stream-input.js';
 export interface CallOptions {
   /** Cancels the call, including its handler. */
   readonly signal?: AbortSignal | undefined;
-  /** Timeout of the whole call with its retries, in milliseconds. Default: the client's `timeoutMs` (30,000). */
+  /**
+   * Timeout of the whole call with its retries, in milliseconds. Default: the client's `timeoutMs` (30,000). For a client stream,
+   * that default limits only the time without progress.
+   */
   readonly timeoutMs?: number | undefined;
   /**
    * The longest time that the call may wait in queues before its handler starts, in milliseconds; 0 for no limit. It then fails
@@ -74,6 +77,15 @@ export interface CallOptions {
    * @internal
    */
   readonly isTimeoutUntrusted?: boolean | undefined;
+  /**
+   * Set for a client stream with the default timeout: how long it may make no progress. Its `timeoutMs` then limits only the wait
+   * until its stream opens.
+   *
+   * @internal
+   */
+  readonly stallMs?: number | undefined;
+  /** Whether the input fails by itself when it stalls, so that waiting for it is no stall of the call. @internal */
+  readonly isInputTimed?: boolean | undefined;
   /**
    * Ends a streaming call whose input has failed or whose reader has left, and the slower attempt of a hedged call. It is
    * separate from `signal`, which interceptors read and replace.

@@ -34,6 +34,7 @@ export { Dialer, HANDSHAKES_MAX } from './channel/dialer.js';
 export type { ChannelOptions, RetryOptions } from './channel/options.js';
 export { type CallerLifetime, failedStream, ownStream } from './channel/owned-stream.js';
 export { CompleteRpcChannel as RpcChannel } from './channel/rpc-channel.js';
+export { stallTimer, withStallLimit } from './channel/stall-timer.js';
 export { checkReply } from './check-reply.js';
 export { type ErrorOf, type ErrorSchemas, isDeclaredError, type MethodErrors, withErrors } from './declared-errors.js';
 export { earlierNamesOf } from './earlier-names.js';

@@ -1,4 +1,13 @@
-import { Attempts, adoptError, atCaller, LIMITS, operationError, pause, RpcError } from '../../base/index.js';
+import {
+  Attempts,
+  adoptError,
+  atCaller,
+  type IdleTimer,
+  LIMITS,
+  operationError,
+  pause,
+  RpcError,
+} from '../../base/index.js';
 import {
   bufferLimitProblem,
   type ClientRequest,
@@ -9,6 +18,7 @@ import {
   fairnessKeyOf,
   type MethodRef,
   reopenable,
+  stallTimer,
   Upload,
   withMessages,
 } from '../../rpc/index.js';
@@ -41,10 +51,10 @@ export class BufferedUpload {
   }
 
   /** Reads the input, and then calls `send` with the buffered messages and the remaining time. */
-  async run(defaultTimeoutMs: number, send: (request: StreamRequest) => Promise<unknown>): Promise<unknown> {
+  async run(send: (request: StreamRequest) => Promise<unknown>): Promise<unknown> {
     const { method, input, options } = this.request;
     const { clock } = this.env;
-    const deadlineMs = deadlineOf(options, clock.nowMs(), defaultTimeoutMs);
+    const deadlineMs = deadlineOf(options, clock.nowMs(), 0);
     try {
       await this.fill(deadlineMs);
       // The sender has decided how much time is left, so a timeout says nothing about the worker.
@@ -53,7 +63,7 @@ export class BufferedUpload {
       return await send({
         method,
         input: withMessages(input, buffered),
-        options: Object.assign({}, options, remaining),
+        options: options.timeoutMs === undefined ? options : Object.assign({}, options, remaining),
       });
     } finally {
       this.release();
@@ -65,11 +75,13 @@ export class BufferedUpload {
     const call = { attempts: new Attempts(this.env, deadlineMs), options: this.request.options };
     const error = await this.env.waiting.pause(call, {
       subscribe: (wake) => {
-        this.readAll().then(
+        const watched = { maybeExecuted: false, awaitsInput: () => true, fail: wake };
+        const timer = stallTimer(this.env.clock, this.request.options, watched);
+        this.readAll(timer).then(
           () => wake(),
           (thrown: unknown) => wake(adoptError(thrown)),
         );
-        return () => undefined;
+        return () => timer?.stop();
       },
       explain: () => {
         const message = `the call timed out waiting for the end of its input, after ${this.inputBytes} bytes`;
@@ -79,11 +91,12 @@ export class BufferedUpload {
     if (error !== undefined) throw atCaller(error, this.fill);
   }
 
-  private async readAll(): Promise<void> {
+  private async readAll(timer: IdleTimer | undefined): Promise<void> {
     let pausedAtBytes = 0;
     for await (const message of this.upload) {
       // A generator delivers one more message after it was closed.
       if (this.isReleased) return;
+      timer?.restart();
       this.add(message);
       if (this.heldBytes - pausedAtBytes >= BYTES_PER_ITERATION) {
         pausedAtBytes = this.heldBytes;

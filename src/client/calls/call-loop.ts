@@ -44,7 +44,6 @@ export class CallLoop implements CallView {
   readonly options: ClusterCallOptions | undefined;
   readonly input: unknown;
   readonly startedAtMs: number;
-  readonly deadlineMs: number;
   readonly attempts: Attempts;
   picker: Picker;
   failedAt: readonly RemoteWorker[] | undefined = undefined;
@@ -69,10 +68,13 @@ export class CallLoop implements CallView {
     this.handler = handler;
     this.input = handler.input;
     this.startedAtMs = startedAtMs;
-    this.deadlineMs = deadlineOf(options, startedAtMs, defaultTimeoutMs);
-    this.attempts = new Attempts(env, this.deadlineMs);
+    this.attempts = new Attempts(env, deadlineOf(options, startedAtMs, defaultTimeoutMs));
     if (method.definition.shardOf !== undefined) this.picker = new OwnerPicker(this);
     else this.picker = startsQueued(method, options) ? new QueuedPicker(this) : new BalancedPicker(this);
+  }
+
+  get deadlineMs(): number {
+    return this.attempts.deadlineMs;
   }
 
   /** The caller's definition may be older than that of the workers. */

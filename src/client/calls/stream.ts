@@ -20,10 +20,12 @@ import {
   RESUME_HEADER,
   Upload,
   withMessages,
+  withStallLimit,
 } from '../../rpc/index.js';
 import { RemoteWorker } from '../workers/remote-worker.js';
 import { BufferedUpload, bufferLimitOf } from './buffered-upload.js';
 import { type AttemptHandler, CallLoop } from './call-loop.js';
+import { deadlineOf } from './deadline.js';
 import type { CallEnvironment } from './environment.js';
 import { recordFailure, recordSuccess } from './outcomes.js';
 import { StreamDuration } from './stream-duration.js';
@@ -44,14 +46,13 @@ export async function streamReply(env: CallEnvironment, request: StreamRequest):
   }
 }
 
-async function startUpload(env: CallEnvironment, request: StreamRequest): Promise<unknown> {
+async function startUpload(env: CallEnvironment, given: StreamRequest): Promise<unknown> {
   if (env.draining) throw asOperationError(closedError());
-  const timeoutMs = env.classTimeoutsMs[request.options.priority ?? 'data'];
+  const timeoutMs = env.classTimeoutsMs[given.options.priority ?? 'data'];
+  const request = { method: given.method, input: given.input, options: withStallLimit(given.options, timeoutMs) };
   const bytesMax = bufferLimitOf(env, request.method);
   if (bytesMax === undefined) return await upload(env, request, timeoutMs);
-  return await new BufferedUpload(env, request, bytesMax).run(timeoutMs, (buffered) =>
-    upload(env, buffered, timeoutMs),
-  );
+  return await new BufferedUpload(env, request, bytesMax).run((buffered) => upload(env, buffered, timeoutMs));
 }
 
 async function upload(env: CallEnvironment, request: StreamRequest, defaultTimeoutMs: number): Promise<unknown> {
@@ -181,6 +182,11 @@ class StreamAttempts implements AttemptHandler {
     if (this.close(worker, error)) recordFailure(this.loop.env, this.request.method, worker, error, this.loop.picker);
     this.next = this.newDecision();
     this.rewindInput();
+    const { options } = this.request;
+    // The time for which an upload was flowing is not taken from the wait for its next worker.
+    if (options.stallMs !== undefined && error.maybeExecuted && error.reason !== 'DEADLINE') {
+      this.loop.attempts.deadlineMs = deadlineOf(options, this.loop.env.clock.nowMs(), options.stallMs);
+    }
     this.loop.onFailure(error, worker, !hasDelivered && this.upload?.isReplayable !== false);
   }
 

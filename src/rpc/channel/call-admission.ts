@@ -111,7 +111,11 @@ export class CallAdmission {
 
   /** The deadline of a call: the earlier of its own (by default that of its traffic class) and that of its context. */
   deadlineOf(options: CallOptions | undefined): number {
-    return this.deadlineWithin(options, this.options.classTimeoutsMs[options?.priority ?? 'data']);
+    return this.deadlineWithin(options, this.defaultTimeoutMs(options));
+  }
+
+  defaultTimeoutMs(options: CallOptions | undefined): number {
+    return this.options.classTimeoutsMs[options?.priority ?? 'data'];
   }
 
   /** The same as {@link deadlineOf}, with another default timeout. */

@@ -34,6 +34,8 @@ export const CALL_OPTIONS = new OptionReader('INPUT_INVALID', {
   onCarrier: OPTION.callback,
   expectedReason: { expected: 'a reason', parse: (value) => (typeof value === 'string' ? value : undefined) },
   isTimeoutUntrusted: OPTION.flag,
+  stallMs: OPTION.duration,
+  isInputTimed: OPTION.flag,
   ownerSignal: { expected: OPTION.signal.expected, parse: (value) => value },
   filter: { expected: 'a string such as "zone=a"', parse: (value) => (typeof value === 'string' ? value : undefined) },
   hedgeAfterMs: OPTION.duration,

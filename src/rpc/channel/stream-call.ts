@@ -35,6 +35,7 @@ import { type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
 import { messageSize } from '../wire/packed-format.js';
 import { type InFlightCall, watchSignals } from './call.js';
 import type { ClientConnection } from './connection.js';
+import { stallTimer } from './stall-timer.js';
 import type { Transfer, UploadOutcome } from './uploads/ticket.js';
 
 /**
@@ -132,6 +133,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
     // The replies that precede an error of the input are still delivered.
     this.replies.signal = eitherSignal(options?.signal, options?.context?.signal);
     onAbort(this.signal, this.onAbort);
+    if (options?.stallMs !== undefined) this.limitStalls(options);
   }
 
   /**
@@ -310,6 +312,21 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
     return queue;
   }
 
+  private limitStalls(options: CallOptions): void {
+    let checkedBytes = 0;
+    this.writer.stallTimer = stallTimer(this.flow.clock, options, {
+      maybeExecuted: true,
+      awaitsInput: () =>
+        !(this.sideEnded || this.writer.isClosed || this.writer.isPaused || this.keptInput?.awaitsCommit === true),
+      isSending: () => {
+        const hasSent = this.sentBytes > checkedBytes;
+        checkedBytes = this.sentBytes;
+        return hasSent && this.unsentBytes > 0;
+      },
+      fail: (error) => this.end(error),
+    });
+  }
+
   private failUnsent(error: unknown): void {
     const failure = adoptError(error);
     const { code, message, reason } = failure;
@@ -374,6 +391,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
   }
 
   private unregister(): void {
+    this.writer.stallTimer?.stop();
     offAbort(this.signal, this.onAbort);
     const id = this.id;
     this.id = -1;

@@ -13,6 +13,7 @@ import { type CallAdmission, canCarry } from './call-admission.js';
 import { withQueueBudget } from './call-options.js';
 import type { ClientConnection } from './connection.js';
 import type { ConnectionManager } from './connection-manager.js';
+import { withStallLimit } from './stall-timer.js';
 import { ClientStreamCall } from './stream-call.js';
 import type { UploadOutcome, UploadTicket } from './uploads/ticket.js';
 import { UploadAdmission } from './uploads/upload-admission.js';
@@ -163,7 +164,8 @@ export class StreamCalls {
   }
 
   async clientStream(method: MethodRef, inputs: Messages, options: CallOptions): Promise<unknown> {
-    const call = await this.send(method, inputs, options, this.admission.deadlineOf(options), false);
+    const limited = withStallLimit(options, this.admission.defaultTimeoutMs(options));
+    const call = await this.send(method, inputs, limited, this.admission.deadlineOf(options), false);
     return await call.onlyReply();
   }
 
@@ -187,7 +189,12 @@ export class StreamCalls {
   ): Promise<ClientStreamCall> {
     const options = withQueueBudget(method, given, this.clock);
     const hasOneMessage = method.definition.kind === 'serverStream';
-    const ticket = this.ticketOf(method, options, deadlineMs, hasOneMessage ? capturedBytes(input) : 0);
+    const ticket = this.ticketOf(
+      method,
+      options,
+      onceOpen(options, deadlineMs),
+      hasOneMessage ? capturedBytes(input) : 0,
+    );
     const upload = hasOneMessage || method.name.startsWith(INTERNAL_PREFIX) ? undefined : Upload.of(input);
     const onEnd = (outcome: UploadOutcome): void => {
       this.uploads.onEnd(ticket, outcome);
@@ -239,7 +246,7 @@ export class StreamCalls {
         return admission.waitOrFail(method, { ...gated, waitForReady: true }, deadlineMs, open, reject);
       }
       try {
-        resolve(new ClientStreamCall(carrier, method, options, deadlineMs, 'data'));
+        resolve(new ClientStreamCall(carrier, method, options, onceOpen(options, deadlineMs), 'data'));
       } catch (error) {
         reject(operationErrorFrom(error));
       }
@@ -256,6 +263,11 @@ interface LargeCall {
   readonly upload: UploadTicket;
   /** Ends the call before it has a stream. */
   fail(error: unknown): void;
+}
+
+/** The deadline of a call whose stream is open. */
+function onceOpen({ stallMs, context }: CallOptions, deadlineMs: number): number {
+  return stallMs === undefined ? deadlineMs : (context?.deadline ?? Number.POSITIVE_INFINITY);
 }
 
 /**

@@ -62,6 +62,11 @@ export class Upload implements AsyncIterable<unknown> {
     return !this.isClosed && (this.kept !== undefined || !this.isRead);
   }
 
+  /** Whether the attempt reads no further until {@link commit}. */
+  get awaitsCommit(): boolean {
+    return this.kept !== undefined && this.isAtLimit;
+  }
+
   /** For an interceptor, a buffer or another thread. They get the messages themselves, so none is kept. */
   [Symbol.asyncIterator](): MessageSource {
     if (this.isRead || this.hasAttempt) throw usedError();

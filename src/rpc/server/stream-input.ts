@@ -39,6 +39,7 @@ export class StreamInput {
       reject(error);
       this.queue.evictUnread(error);
     });
+    this.window.reportsProgress = call.served.definition.kind === 'clientStream';
     this.queue = new MessageQueue(
       this.window,
       () => stream.stop(CLOSE_CODES.CANCELLED),

@@ -7,6 +7,8 @@ import { BACKLOG_BYTES, BACKLOG_MESSAGES, creditFor, type ReceiveWindows } from 
 export class ReceiveWindow {
   unreadBytes = 0;
   lastProgress = 0;
+  /** Whether the sender takes credit as a sign of progress, so that a slow reader must grant it regularly. */
+  reportsProgress = false;
   readonly evict: (error: RpcError) => void;
   private readonly windows: ReceiveWindows;
   private readonly stream: Pick<Stream, 'pause' | 'resume'>;
@@ -18,6 +20,7 @@ export class ReceiveWindow {
   /** What was read before the last grant, decaying exponentially with its age. */
   private recentBytes = 0;
   private grantedMs = Number.NEGATIVE_INFINITY;
+  private readonly openedMs: number;
   private isStreamPaused = false;
   private hasEnded = false;
   /** The window that the reader needs, whatever that of the connection is. */
@@ -32,6 +35,7 @@ export class ReceiveWindow {
     this.stream = stream;
     this.callId = callId;
     this.evict = evict;
+    this.openedMs = windows.clock.nowMs();
     windows.streams.add(this);
   }
 
@@ -87,7 +91,12 @@ export class ReceiveWindow {
     const { throttle, windowBytes } = this.windows;
     if (throttle !== 'credit') return;
     const ownBytes = windowBytes + this.advanceBytes;
-    if (GRANTS_PER_WINDOW * this.readBytes > ownBytes || ownBytes < this.neededBytes) this.grant();
+    if (GRANTS_PER_WINDOW * this.readBytes > ownBytes || ownBytes < this.neededBytes || this.isReportDue) this.grant();
+  }
+
+  private get isReportDue(): boolean {
+    if (!this.reportsProgress || this.readBytes === 0) return false;
+    return this.windows.clock.nowMs() - Math.max(this.grantedMs, this.openedMs) >= REPORT_INTERVAL_MS;
   }
 
   /**
@@ -147,5 +156,6 @@ export class ReceiveWindow {
 let progress = 0;
 /** Each grant costs both sides a system call. The transports extend their own windows twice per window. */
 const GRANTS_PER_WINDOW = 4;
+const REPORT_INTERVAL_MS = 1_000;
 /** What a sender that obeys its credit may still have on its way. */
 const IN_FLIGHT_BYTES = 8 * 2 ** 20;
