@@ -39,8 +39,9 @@ export class OptionReader {
     const given = options as Readonly<Record<string, unknown>>;
     const copy = { ...given };
     for (const name in given) this.take(given, name, copy);
-    // The getters of a class are not enumerable.
-    if (given.constructor !== Object) for (const name of this.rules.keys()) this.take(given, name, copy);
+    // The getters of a class are not enumerable, and neither are the properties that `Object.create` defines.
+    if (Object.getPrototypeOf(given) !== Object.prototype)
+      for (const name of this.rules.keys()) this.take(given, name, copy);
     return copy as Options;
   }
 

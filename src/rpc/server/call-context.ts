@@ -120,17 +120,18 @@ defineMember('client', ({ host }, context) => {
 });
 
 const COPYABLE: ProxyHandler<CallContext> = {
-  ownKeys(context) {
-    const parent = Object.getPrototypeOf(context);
-    for (let at = parent; Object.getPrototypeOf(at) !== null; at = Object.getPrototypeOf(at)) {
-      for (const key of Reflect.ownKeys(at)) {
-        if (key !== 'constructor' && !Object.hasOwn(context, key))
-          Reflect.defineProperty(context, key, inherited(parent, key));
-      }
-    }
-    return Reflect.ownKeys(context);
-  },
+  ownKeys: (context) => Reflect.ownKeys(withOwnMembers(context)),
+  preventExtensions: (context) => Reflect.preventExtensions(withOwnMembers(context)),
 };
+
+function withOwnMembers(context: CallContext): CallContext {
+  const parent = Object.getPrototypeOf(context);
+  for (let at = parent; Object.getPrototypeOf(at) !== null; at = Object.getPrototypeOf(at)) {
+    const keys = Reflect.ownKeys(at).filter((key) => key !== 'constructor' && !Object.hasOwn(context, key));
+    for (const key of keys) Reflect.defineProperty(context, key, inherited(parent, key));
+  }
+  return context;
+}
 
 function defineMember(name: string, read: (call: CallState, context: CallContext) => unknown): void {
   const get = (context: LinkedContext): unknown => read(context[CALL], context);

@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import { defineActor, implementActor } from '../../../src/actors/index.js';
 import {
   type CallContext,
+  type ClientInterceptor,
   Cluster,
   type ClusterCallOptions,
   type ClusterClient,
@@ -86,6 +87,21 @@ describe('a copy of a context', () => {
   it('counts the remaining time from its own deadline', async () => {
     run = (context) => ({ ...context, deadline: context.deadline! - 200_000 }).remainingMs() === 0;
     expect(await client.service(Work).run()).to.equal(true);
+  });
+
+  it('is complete if the context is frozen', async () => {
+    run = (context) => ({ ...Object.freeze(context) }).signal === context.signal;
+    expect(await client.service(Work).run()).to.equal(true);
+  });
+
+  it('keeps the options of a request that a client interceptor derives with Object.create', async () => {
+    const deriving: ClientInterceptor = (next) => (request) => {
+      const options = Object.create(request.options, { headers: { value: { derived: 'yes' } } });
+      return next(Object.create(request, { options: { value: options } }));
+    };
+    run = ({ headers, fairnessKey }) => [headers.derived, fairnessKey];
+    const work = (await cluster.client({ interceptors: [deriving] })).service(Work);
+    expect(await work.run(undefined, { fairnessKey: 'tenant', timeoutMs: 120_000 })).to.deep.equal(['yes', 'tenant']);
   });
 
   it('does not show the record of its call', async () => {
