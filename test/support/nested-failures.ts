@@ -84,6 +84,16 @@ export const FAILURES = {
         .busy(null)
         .catch((error: RpcError) => Promise.reject(error.copy({}, 'no stock'))),
   },
+  'a new error with its fields': {
+    error: BUSY,
+    run: ({ client }) =>
+      client
+        .service(Stock)
+        .busy(null)
+        .catch(({ code, retryAfterMs: _, ...fields }: RpcError) =>
+          Promise.reject(new RpcError(code, 'no stock', fields)),
+        ),
+  },
   'a rejected stream': { error: BUSY, run: ({ client }) => readAll(client.service(Stock).busyStream(null)) },
   'a rejected upload': { error: BUSY, run: ({ client }) => client.service(Stock).busyUpload([1]) },
   'a result of callAllWorkers': {

@@ -79,6 +79,8 @@ export class RpcError extends Error {
     if (options.attempts !== undefined) this.attempts = options.attempts;
     const logged = options.failureId === undefined && options.cause instanceof RpcError ? options.cause : options;
     Object.assign(this, loggedFailureOf(logged));
+    // The options are another error, or its fields, so their `maybeExecuted` is no statement of the handler.
+    if ((options as Partial<Error>).name !== undefined && this.reason === 'APPLICATION') asOperationError(this);
   }
 
   /** Creates an error whose code and flags come from the row of the reason in the error table. */
