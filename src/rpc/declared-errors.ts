@@ -48,7 +48,9 @@ export function isDeclaredError<D extends MethodErrors>(method: D, error: unknow
   if (schema === undefined || reason !== 'APPLICATION' || details === undefined) return false;
   // Flotilla's own errors get that reason too when a handler passes them on.
   if (isInternal === true || isInternalOrigin(originOf(error as Error))) return false;
-  return issuesOfDetails(schema, details) === undefined;
+  if (issuesOfDetails(schema, details) !== undefined) return false;
+  // `{ omitted }` stands for details that could not be sent, and matches a schema that requires nothing.
+  return Object.keys(Object(details)).join() !== 'omitted' || issuesOfDetails(schema, {}) !== undefined;
 }
 
 /** For each error code, the schema of the details. Use a union for several errors with the same code. */

@@ -65,6 +65,13 @@ describe('declared errors', () => {
     it(`do not include ${name}`, () => expect(isDeclaredError(buy, error)).to.equal(false));
   }
 
+  it('do not include one whose details were omitted, unless the schema requires that property', () => {
+    const error = new RpcError('ABORTED', 'no', { details: { omitted: 'too large' } });
+    const schemas = [v.object({ item: v.optional(v.string()) }), v.object({ omitted: v.string() })];
+    const results = schemas.map((ABORTED) => isDeclaredError(withErrors(unary(), { ABORTED }), error));
+    expect(results).to.deep.equal([false, true]);
+  });
+
   it('cannot be created against the declaration', () => {
     // @ts-expect-error the code is not declared
     expect(() => declaredError(buy, 'ABORTED', '', { details })).to.throw(
