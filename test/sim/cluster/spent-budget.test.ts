@@ -31,6 +31,7 @@ const Work = defineService('work', {
 const OPERATIONS: Record<string, (client: ClusterClient, options: { timeoutMs: number }) => Promise<unknown>> = {
   'a unary call': (client, options) => client.service(Work).unary(undefined, options),
   'a queued call': (client, options) => client.service(Work).queued(undefined, options),
+  'a write': (client, options) => client.metadata.put('key', 'value', options),
   'a call by name': (client, options) => client.callWorker('work.unary', null, undefined, options),
   async 'a call of all workers'(client, options) {
     const [result] = await client.callAllWorkers('work.unary', null, undefined, options);

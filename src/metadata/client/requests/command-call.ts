@@ -150,7 +150,8 @@ export class CommandCall implements SharedPut, QueuedWrite {
       this.onAbort = () => this.cancel(signal);
       onAbort(signal, this.onAbort);
     }
-    if (retry === 'idempotent') this.attempt();
+    // The queue would take a write that has no time left for a sign of overload.
+    if (retry === 'idempotent' || this.deadlineMs <= this.startedAtMs) this.attempt();
     else this.enqueue(this.startedAtMs);
   }
 
