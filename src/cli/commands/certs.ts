@@ -235,7 +235,7 @@ const OWN_AUTHORITY_HELP = String.raw`
 In production, use your own certificate authority (CA). To create a CA with OpenSSL, run this once:
 
   mkdir -p authority certs
-  openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
+  test -e authority/ca.key || openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
     -subj '/CN=Flotilla CA' -keyout authority/ca.key -out authority/ca.csr
   printf '%s\n' 'basicConstraints=critical,CA:TRUE' 'keyUsage=critical,keyCertSign' > authority/ca.ext
   openssl x509 -req -in authority/ca.csr -extfile authority/ca.ext -days 3650 \

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { readProjectFile } from '../../unit/project/project-root.js';
@@ -22,6 +22,13 @@ describe('the OpenSSL recipe of the book', () => {
 
   it('keeps the key of the CA away from the files of the nodes', () => {
     expect(existsSync(join(sandbox.dir, 'certs/ca.key'))).to.equal(false);
+  });
+
+  it('keeps the key of the CA when it is run again', () => {
+    const key = () => readFileSync(join(sandbox.dir, 'authority/ca.key'), 'utf8');
+    const before = key();
+    execFileSync('sh', ['-eu', '-c', recipe], { cwd: sandbox.dir, stdio: 'pipe' });
+    expect(key()).to.equal(before);
   });
 
   it('issues certificates with which a client calls a worker and the operator administers', async () => {
