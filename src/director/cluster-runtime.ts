@@ -9,6 +9,7 @@ import {
   REASONS,
   RpcError,
   type SocketAddress,
+  sameAddress,
 } from '../base/index.js';
 import type {
   BackoffSettings,
@@ -131,6 +132,7 @@ export interface ClusterRuntimeDependencies {
   /** How often a watch sends a heartbeat when nothing changes. */
   readonly heartbeatMs: number;
   readonly ticketRotationMs: number;
+  readonly startedAtMs: number;
   readonly watchers: { count: number };
   /** Aborted when the director stops serving. */
   readonly ending: AbortSignal;
@@ -416,7 +418,7 @@ export class ClusterRuntime {
     while (!ending.aborted) {
       try {
         await this.access.inherit();
-        if (this.record !== undefined) await this.directory.publish(this.record, (from) => this.mayMove(from));
+        if (this.record !== undefined) await this.directory.publish(this.record, (at) => this.mayReplace(at));
         return;
       } catch (thrown) {
         runtime.logger.debug({ error: RpcError.from(thrown).message }, 'the access rules are not known yet');
@@ -425,12 +427,13 @@ export class ClusterRuntime {
     }
   }
 
-  /** Stops this director if it still runs at its previous address: two copies of a member could vote twice in a term. */
-  private async mayMove(from: SocketAddress): Promise<boolean> {
-    const { node, address, onFailed } = this.deps;
-    const other = await askForStatus(this.channels, { id: node, address: from }).catch(() => undefined);
-    // The previous address may lead to another cluster, or to this process.
-    if (other?.clusterId !== this.clusterId || other.address === formatAddress(address)) return true;
+  /** Stops this director if an older copy runs at its published address: two copies could vote twice in a term. */
+  private async mayReplace(published: SocketAddress): Promise<boolean> {
+    const { node, runtime, startedAtMs, onFailed } = this.deps;
+    if (sameAddress(published, runtime.endpoint.address)) return true;
+    const other = await askForStatus(this.channels, { id: node, address: published }).catch(() => undefined);
+    // The address may lead to another cluster, or to this process.
+    if (other?.clusterId !== this.clusterId || other.uptimeMs <= runtime.clock.nowMs() - startedAtMs) return true;
     const message = `director ${node} is running at ${other.address} with a copy of this data directory; keep only that one`;
     onFailed(new FlotillaError('DATA_DIR_LOCKED', message));
     return false;

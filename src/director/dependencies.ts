@@ -30,7 +30,7 @@ import type { DirectorStorage } from './storage.js';
 export interface DirectorDependencies
   extends Omit<
     ClusterRuntimeDependencies,
-    'access' | 'cluster' | 'isNew' | 'memory' | 'watchers' | 'ending' | 'onFailed' | 'onRemoved'
+    'access' | 'cluster' | 'isNew' | 'memory' | 'startedAtMs' | 'watchers' | 'ending' | 'onFailed' | 'onRemoved'
   > {
   /** Where the audit log goes. Default: to the logger. */
   readonly audit?: ((entry: AuditEntry) => void) | undefined;

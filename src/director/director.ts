@@ -336,6 +336,7 @@ export class Director implements AsyncDisposable {
       cluster,
       isNew,
       memory,
+      startedAtMs: this.startedAtMs,
       watchers: this.watchers,
       access: this.access,
       ending: this.ending.signal,

@@ -8,7 +8,6 @@ import {
   type Random,
   RpcError,
   type SocketAddress,
-  sameAddress,
 } from '../../base/index.js';
 import {
   type Comparison,
@@ -103,9 +102,9 @@ export class DirectorDirectory {
    * directory is closed, because a director that starts may have to wait for the others. Of several records the last
    * one wins, however long the earlier ones take.
    *
-   * @param mayMove decides whether the record may replace one with another address
+   * @param mayReplace decides, by the address in the director's previous record, whether to publish
    */
-  async publish(self: DirectorRecord, mayMove: (from: SocketAddress) => Promise<boolean>): Promise<void> {
+  async publish(self: DirectorRecord, mayReplace: (at: SocketAddress) => Promise<boolean>): Promise<void> {
     const { metadata, reconnect, logger } = this.deps;
     const key = DIRECTORS_PREFIX + self.id;
     this.own = self;
@@ -114,7 +113,7 @@ export class DirectorDirectory {
       try {
         await metadata.group.readBarrier('linearizable');
         const known = this.watched.records.get(self.id);
-        if (known !== undefined && !sameAddress(known.address, self.address) && !(await mayMove(known.address))) return;
+        if (known !== undefined && !(await mayReplace(known.address))) return;
         const value = encodeDirector(this.own);
         if (known !== undefined && encodeDirector(known) === value) return;
         await metadata.execute({ type: 'put', key, value: Buffer.from(value), lease: 0, returnPrevious: false });

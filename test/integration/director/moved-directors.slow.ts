@@ -61,26 +61,31 @@ describe('directors that restart at new addresses', () => {
     await world.reads('d3');
   });
 
-  it('stop if a copy of their data directory is running, and that copy continues', async () => {
-    const d3 = world.running.get('d3')!;
-    const listen = formatAddress(d3.address);
-    // The level rises when all directors have published their records.
-    while (d3.status().featureLevel === undefined) await setTimeout(20);
-    await world.stop('d3');
-    const copy = world.emptyDisk('d3');
-    await cp(world.dataDir('d3'), copy, { recursive: true });
-    await using first = await world.start('d3', { listen });
-    const error = await world.start('d3', {}, copy).then(
-      (second) => second.failed,
-      (thrown: FlotillaError) => thrown,
-    );
-    expect(error.code).to.equal('DATA_DIR_LOCKED');
-    expect(error.message).to.include(listen);
-    world.running.set('d3', first);
-    // The majority needs d3 now.
-    await world.stop('d2');
-    await world.reads('d3');
-  });
+  for (const [what, isAdvertised] of [
+    ['their previous', false],
+    ['their advertised', true],
+  ] as const) {
+    it(`stop if a copy of their data directory is running at ${what} address, and that copy continues`, async () => {
+      const d3 = world.running.get('d3')!;
+      const listen = formatAddress(d3.address);
+      // The level rises when all directors have published their records.
+      while (d3.status().featureLevel === undefined) await setTimeout(20);
+      await world.stop('d3');
+      const copy = world.emptyDisk('d3');
+      await cp(world.dataDir('d3'), copy, { recursive: true });
+      await using first = await world.start('d3', { listen });
+      const error = await world.start('d3', isAdvertised ? { advertise: listen } : {}, copy).then(
+        (second) => second.failed,
+        (thrown: FlotillaError) => thrown,
+      );
+      expect(error.code).to.equal('DATA_DIR_LOCKED');
+      expect(error.message).to.include(listen);
+      world.running.set('d3', first);
+      // The majority needs d3 now.
+      await world.stop('d2');
+      await world.reads('d3');
+    });
+  }
 
   it('elect a leader after all of them moved together, given the new addresses in peers', async () => {
     for (const id of IDS) await world.stop(id);
