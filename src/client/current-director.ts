@@ -25,7 +25,7 @@ import type { CallEnvironment } from './calls/environment.js';
 export class CurrentDirector implements DirectorCaller {
   private readonly watcher: RegistryWatcher;
   private readonly route: () => LeaderRoute;
-  private readonly env: Pick<CallEnvironment, 'clock' | 'waiting'>;
+  private readonly env: Pick<CallEnvironment, 'clock' | 'random' | 'waiting'>;
   private readonly slots = new KeyedSemaphore(LEADER_CALLS_MAX);
   private leaderHeardMs = Number.NEGATIVE_INFINITY;
   /** Shared by all calls, because an interceptor may repeat a submit in another call. */
@@ -75,13 +75,16 @@ export class CurrentDirector implements DirectorCaller {
     }
   }
 
-  /** Returns the input for each sending of a request. A submit's copies are numbered, so that the leader can ignore a late one. */
+  /** Returns the input for each sending of a request. The copies of a write are numbered, so that the leader can ignore a late one. */
   private copiesOf(method: MethodRef, input: unknown): () => unknown {
+    const operation = operationOf(method);
+    const isChange = operation === 'change' || operation === 'configure';
+    const first = isChange ? { ...(restoreMessage(input) as object), requestId: this.env.random.int(2 ** 32) } : input;
     let sendings = 0;
     return () => {
       sendings += 1;
-      if (sendings === 1 || operationOf(method) !== 'submit') return input;
-      return { ...(restoreMessage(input) as object), copy: ++this.lastCopy };
+      if (sendings === 1 || !(isChange || operation === 'submit')) return first;
+      return { ...(restoreMessage(first) as object), copy: ++this.lastCopy };
     };
   }
 
@@ -233,8 +236,8 @@ const LEADER_RETRY: RetryPolicy = {
   listsAttempts: false,
 };
 /**
- * The job requests that may leave a suspected director. `change` and `configure` stay, because the leader could not tell an
- * abandoned copy from a new request, and would undo a later one.
+ * The job requests that may leave a suspected director. `change` and `configure` stay until an attempt has failed, because
+ * only the leader that has received a later copy can tell an abandoned one from a new request.
  */
 const MOVABLE: readonly string[] = ['submit', 'get', 'list', 'children', 'queues', 'report'];
 /** Long polls are late by design, so they only end when the client watches another director. */

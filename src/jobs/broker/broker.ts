@@ -164,6 +164,7 @@ export class JobBroker {
     if (operation === 'get') return queries.get(input, peer);
     if (operation === 'list') return queries.list(input, peer, signal);
     if (operation === 'children') return queries.children(input, peer, signal);
+    if (operation === 'change' || operation === 'configure') this.table.copies.admit(input);
     if (operation === 'change') return this.changes.apply(input, peer).then(() => queries.brief(input, peer));
     if (operation !== 'configure') return queries.queues(peer);
     this.quota.checkWrite();

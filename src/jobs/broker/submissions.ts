@@ -56,8 +56,7 @@ export class Submissions {
     const { table, families, duplicates } = this;
     const { method, jobs, transaction } = request;
     for (let wait = this.obstacle(method, jobs); wait !== undefined; wait = this.obstacle(method, jobs)) await wait;
-    // The error is transient: a client that still waits, because an interceptor has repeated the submit, sends a newer copy.
-    if (!table.copies.admit(request)) throw RpcError.of('PROPOSAL_UNKNOWN', 'a later copy of this submit has arrived');
+    table.copies.admit(request, jobs[0]?.id);
     const attempt = request.parent && families.attemptOf(request.parent, peer);
     if (attempt !== undefined) this.quota.checkWrite();
     const origin = this.originOf(request, peer, headers, attempt);

@@ -1,15 +1,15 @@
-import type { Clock } from '../../base/index.js';
-import type { JobRef, SubmitRequest } from '../protocol/messages.js';
+import { type Clock, RpcError } from '../../base/index.js';
+import type { JobRef, RequestCopy } from '../protocol/messages.js';
 import { recordKey } from './record.js';
 import { KEEP_MS_MIN } from './retention.js';
 
 /**
- * Recognises the copies of a submit where no job's record can. Suppose that a paused follower holds a submit, and the client sends
- * it again elsewhere. When the follower resumes, its copy must neither revive a job that has been removed since, nor succeed
- * after the client has got an error.
+ * Recognises the copies of a request where no job's record can. Suppose that a paused follower holds a request, and the client sends
+ * it again elsewhere. When the follower resumes, its copy must not undo a later change, revive a job that has been removed since,
+ * or succeed after the client has got an error.
  */
 export class SubmitCopies {
-  /** The number of the latest copy of each submit that was sent again. */
+  /** The number of the latest copy of each request that was sent again. */
   private readonly resent: RecentNumbers;
   /** The removed jobs, each with the request that has stored it. */
   private readonly removed: RecentNumbers;
@@ -19,13 +19,17 @@ export class SubmitCopies {
     this.removed = new RecentNumbers(clock);
   }
 
-  /** Notes the arrival of a copy. Returns false if a later one has arrived. */
-  admit({ method, jobs: [first], requestId, copy = 0 }: SubmitRequest): boolean {
-    if (first === undefined) return true;
-    const key = keyOf({ method, id: first.id }, requestId);
-    if (copy < (this.resent.get(key) ?? 0)) return false;
+  /**
+   * Notes the arrival of a copy. A request is identified by its `requestId` and the id of its first job, if it has any of them.
+   *
+   * @throws RpcError `PROPOSAL_UNKNOWN` if a later copy has arrived. That is transient: a client that still waits, because an
+   *   interceptor has repeated the request, sends a newer copy.
+   */
+  admit({ method, requestId, copy = 0 }: RequestCopy & { readonly method: string }, id = ''): void {
+    if (requestId === undefined && id === '') return;
+    const key = keyOf({ method, id }, requestId);
+    if (copy < (this.resent.get(key) ?? 0)) throw RpcError.of('PROPOSAL_UNKNOWN', 'a later copy has arrived');
     if (copy > 0) this.resent.set(key, copy);
-    return true;
   }
 
   onRemoved(job: JobRef, requestId: number | undefined): void {

@@ -22,7 +22,7 @@ export const JobService = defineService('flotilla.jobs', {
   list: ofUsers<ListRequest, readonly JobStatus[]>(),
   children: ofUsers<ChildrenRequest, readonly JobStatus[]>(),
   change: ofUsers<ChangeRequest, JobUpdate>(),
-  configure: ofUsers<{ readonly method: string; readonly settings: Partial<JobSettings> }, JobSettings>(),
+  configure: ofUsers<RequestCopy & { readonly method: string; readonly settings: Partial<JobSettings> }, JobSettings>(),
   queues: ofUsers<object, readonly JobQueueStatus[]>(),
   take: { ...unary<TakeRequest, TakeReply>(), isServedByDirectors: true } as MethodDefinition<
     'unary',
@@ -71,15 +71,18 @@ export interface StampedRef extends JobRef {
   readonly stamp?: string | undefined;
 }
 
-export interface SubmitRequest {
+export interface RequestCopy {
+  /** A random number that all copies share. It also keeps a repeated submit from being reported as its own duplicate. */
+  readonly requestId?: number | undefined;
+  /** Set if the client sends this request again, and higher each time. */
+  readonly copy?: number | undefined;
+}
+
+export interface SubmitRequest extends RequestCopy {
   readonly method: string;
   readonly jobs: readonly JobSubmission[];
   /** An encoded request with a transaction of the key-value store. */
   readonly transaction?: Uint8Array | undefined;
-  /** A random number, so that a request that is repeated after a lost reply is not reported as its own duplicate. */
-  readonly requestId?: number | undefined;
-  /** Set if the client sends this request again, and higher each time. */
-  readonly copy?: number | undefined;
   readonly parent?: ParentRef | undefined;
   /** Whether the submit has the option `parent`. A leader rejects a request without this field, whose client cannot read stamps. */
   readonly withStamps: boolean;
@@ -112,7 +115,7 @@ export interface GetRequest extends StampedRef {
   readonly withInput?: boolean | undefined;
 }
 
-export interface ChangeRequest extends StampedRef {
+export interface ChangeRequest extends StampedRef, RequestCopy {
   readonly action: 'cancel' | 'retry' | 'remove';
   /** That of the status on which the caller has decided to retry. */
   readonly atMs?: number | undefined;
