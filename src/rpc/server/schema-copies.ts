@@ -3,7 +3,7 @@
  * new object, for which V8 allocates 12 kB. So 1 MB of such rows would take 1 GB.
  */
 import type { StandardSchemaV1 } from '@standard-schema/spec';
-import { denseBytes, isPromise, LIMITS, makeSparse } from '../../base/index.js';
+import { denseBytes, isPromise, LIMITS, makeSparse, objectOf } from '../../base/index.js';
 
 type Result = StandardSchemaV1.Result<unknown>;
 
@@ -26,9 +26,19 @@ export function boundCopies(message: unknown, validate: () => Result | Promise<R
 
 function shrink(result: Result): Result {
   const objects: object[] = [];
-  if (result.issues === undefined) collectIndexed(result.value, objects, 0);
-  for (const object of objects) if (denseBytes(object) > 0) makeSparse(object);
-  return result;
+  if (result.issues !== undefined || !collectIndexed(result.value, objects, 0)) return result;
+  const dense = objects.filter((object) => denseBytes(object) > 0);
+  for (const object of dense) makeSparse(object);
+  return dense.some(Object.isFrozen) ? { value: sparseCopy(result.value) } : result;
+}
+
+/** For a result that cannot be changed, because `readonly()` of zod has frozen it. */
+function sparseCopy(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null || !(Array.isArray(value) || isPlainObject(value))) return value;
+  const copy = Array.isArray(value)
+    ? value.map(sparseCopy)
+    : objectOf(Object.entries(value).map(([key, item]) => [key, sparseCopy(item)]));
+  return Object.isFrozen(value) ? Object.freeze(copy) : copy;
 }
 
 /** Finds the plain objects whose first key may be an integer. Returns false at a cycle, which only a handler can have made. */
@@ -36,8 +46,7 @@ function collectIndexed(value: unknown, found: object[], depth: number): boolean
   if (typeof value !== 'object' || value === null) return true;
   if (depth > DEPTH_MAX) return false;
   if (Array.isArray(value)) return value.every((item) => collectIndexed(item, found, depth + 1));
-  // The first test is faster, but the data may have the key `constructor`.
-  if (value.constructor !== Object && Object.getPrototypeOf(value) !== Object.prototype) {
+  if (!isPlainObject(value)) {
     return !(value instanceof Map || value instanceof Set) || collectIndexed([...value], found, depth);
   }
   let count = 0;
@@ -46,6 +55,11 @@ function collectIndexed(value: unknown, found: object[], depth: number): boolean
     if (!collectIndexed((value as Record<string, unknown>)[key], found, depth + 1)) return false;
   }
   return true;
+}
+
+/** The first test is faster, but the data may have the key `constructor`. */
+function isPlainObject(value: object): boolean {
+  return value.constructor === Object || Object.getPrototypeOf(value) === Object.prototype;
 }
 
 function mib(bytes: number): string {

@@ -7,6 +7,12 @@ import { boundCopies } from '../../../../src/rpc/server/schema-copies.js';
 import { retainedBytes } from '../../../support/heap.js';
 
 const Rows = v.array(v.record(v.string(), v.number()));
+const Frozen = v.array(
+  v.pipe(
+    Rows.item,
+    v.transform((row) => Object.freeze(row)),
+  ),
+);
 const validate = (schema: StandardSchemaV1, message: unknown) => schema['~standard'].validate(message);
 const rowsOf = (row: string, count: number) => parseMessage(`[${Array(count).fill(row)}]`) as object[];
 const check = (schema: StandardSchemaV1, message: unknown) =>
@@ -48,18 +54,13 @@ describe('the copies that a schema makes of objects with integer keys', () => {
 
   it('are small again afterwards, so that those of many messages fit in memory', () => {
     const rows = rowsOf('{"1000":1}', 500);
-    expect(retainedBytes(() => check(Rows, rows)) / rows.length).to.be.below(1_500);
+    for (const schema of [Rows, Frozen])
+      expect(retainedBytes(() => check(schema, rows)) / rows.length).to.be.below(1_500);
   });
 
   it('keep their content, also if the schema is asynchronous or freezes them', async () => {
     const rows = rowsOf('{"1000":1,"1000000000":2,"a":3},{"1000":1}', 1);
-    const frozen = v.array(
-      v.pipe(
-        Rows.item,
-        v.transform((row) => Object.freeze(row)),
-      ),
-    );
-    for (const schema of [Rows, v.arrayAsync(Rows.item), frozen]) {
+    for (const schema of [Rows, v.arrayAsync(Rows.item), Frozen]) {
       expect(await check(schema, rows)).to.have.deep.property('value', rows);
     }
   });
