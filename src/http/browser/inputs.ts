@@ -33,6 +33,7 @@ export function openInputs(input: unknown): Inputs {
   if (spent.has(source)) throw new TypeError('an earlier call has read this input: create a new one for each call');
   const isByteStream = hasByteReader(source) || source.readableObjectMode === false;
   const { next, close } = openSource(source);
+  if (isOneShot(source)) spent.add(source);
   let isEmpty: boolean | undefined;
   return {
     isByteStream,
@@ -43,7 +44,7 @@ export function openInputs(input: unknown): Inputs {
     },
     close() {
       const isUntouched = isEmpty === undefined && 'next' in source && !('return' in source);
-      if (!isEmpty && !isUntouched && isOneShot(source)) spent.add(source);
+      if (isEmpty || isUntouched) spent.delete(source);
       return close();
     },
   };

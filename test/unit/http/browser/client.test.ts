@@ -92,6 +92,15 @@ describe('the request of the browser client', () => {
     }
   });
 
+  it('does not share a generator with a concurrent call', async () => {
+    const input = (function* () {
+      yield* [1, 2];
+    })();
+    const [first, second] = await Promise.all([rows().put(input), rows().put(input).catch(String)]);
+    expect(first).to.equal('1,2');
+    expect(second).to.include('an earlier call has read this input');
+  });
+
   it('does not consist of the characters of a string', async () => {
     expect(await rows().put('ab').catch(String)).to.include('a string is one message');
   });
