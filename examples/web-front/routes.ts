@@ -5,7 +5,7 @@ import { Media } from './service.js';
 // ANCHOR: upload
 export async function POST({ body, signal }: Request): Promise<Response> {
   const media = (await getClient()).service(Media);
-  const id = await media.upload(body ?? [], { signal, timeoutMs: 600_000 });
+  const id = await media.upload(body ?? [], { signal });
   return Response.json({ id });
 }
 // ANCHOR_END: upload
