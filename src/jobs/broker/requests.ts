@@ -150,6 +150,8 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
     stamp: v.optional(token),
     action: v.picklist(['cancel', 'retry', 'remove']),
     atMs: v.optional(count),
+    requestId: v.optional(count),
+    copy: v.optional(count),
   }),
   configure: v.object({
     method,
@@ -159,6 +161,8 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
       keepMs: v.exactOptional(number(KEEP_MS_MIN, YEARS_100_MS)),
       keepCount: v.exactOptional(count),
     }),
+    requestId: v.optional(count),
+    copy: v.optional(count),
   }),
   queues: v.object({}),
   take: v.object({
