@@ -1,3 +1,4 @@
+import { types } from 'node:util';
 import { type Duration, FlotillaError, messageOf, OPTION, OptionReader, oneOf, parseDuration } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
 import { ambiguityOf } from './cron-dialects.js';
@@ -73,6 +74,7 @@ export function checkSchedule(name: string, options: ScheduleOptions, handler: J
       throw new Error('a name has 1 to 48 letters, digits, - and _, and begins with a letter');
     }
     if (typeof handler !== 'function') throw new Error('the third argument must be the function to run');
+    if (types.isGeneratorFunction(handler)) throw new Error('the function to run cannot be a generator');
     const read = OPTIONS.readStrictly(options);
     const { missed = 'latest', interrupted = 'skip', graceMs = 10_000, leaseMs = 10_000 } = read;
     return {

@@ -33,6 +33,13 @@ describe('a scheduled run that ignores its timeout', () => {
   });
 });
 
+describe('the handler of a schedule', () => {
+  it('cannot be a generator, whose runs would succeed without starting it', () => {
+    for (const handler of [function* () {}, async function* () {}])
+      expect(() => checkSchedule('report', { every: '1s' }, handler)).to.throw('cannot be a generator');
+  });
+});
+
 describe('a scheduled run whose handler returns', () => {
   /** The handler works for 3 s, and returns earlier if its signal is aborted. */
   function run(options: ScheduleOptions, abortsAtMs?: number, hasClaim = true): Promise<RunResult> {
