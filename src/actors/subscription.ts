@@ -1,4 +1,5 @@
-import { deferred, offAbort, onAbort, RpcError } from '../base/index.js';
+import { isDeepStrictEqual } from 'node:util';
+import { deferred, offAbort, onAbort, RpcError, typeOf } from '../base/index.js';
 import { CHAIN_HEADER } from '../client/index.js';
 import { type CallContext, HandlerOutput, type MessageSource, queueTimerOf, throwIfRevoked } from '../rpc/index.js';
 import { type Activation, replyOf, type StateSubscriber } from './activation.js';
@@ -109,6 +110,11 @@ class Subscription implements StreamingActor<unknown>, StateSubscriber, HoldingS
     }
     const handler = async (handle: Actor<unknown>): Promise<unknown> => {
       const next = await change(handle.state);
+      // As in `update((state) => state.items.push(item))`, which would replace the state with a number.
+      if (next !== undefined && typeOf(next) !== typeOf(handle.state) && !isDeepStrictEqual(handle.state, this.state))
+        throw new TypeError(
+          'the function of update has changed the state in place, but returned a value of another type',
+        );
       await handle.save(next === undefined ? handle.state : next);
       return handle.state;
     };
