@@ -17,6 +17,7 @@ import { ActorHandle, type CopyObserver, type NextState } from './actor-handle.j
 import type { ActorMethod, ActorSettings } from './api.js';
 import { chainOf, type MailboxCall, type Mailboxes, type NewCall } from './mailboxes.js';
 import type { ShardNeed } from './owners.js';
+import { SaveResult } from './save-result.js';
 import { Snapshot } from './state/index.js';
 import { type ActorStore, decodeState, encodeState } from './store.js';
 import type { HoldingStream, StreamDurations } from './stream-durations.js';
@@ -85,6 +86,8 @@ export class Activation {
   private running: MailboxCall['answer'] | undefined = undefined;
   /** Whether the last save of the running call has not succeeded. */
   private isUnsaved = false;
+  /** The last save of the running call. */
+  private lastSave: SaveResult | undefined = undefined;
   private failedSave: LoggedFailure | undefined;
   private saving: Promise<void> | undefined = undefined;
 
@@ -157,7 +160,8 @@ export class Activation {
       this.saving = undefined;
     };
     saving.then(onEnd, onEnd);
-    return saving;
+    this.lastSave = SaveResult.of(saving);
+    return this.lastSave;
   }
 
   encode(state: unknown): Uint8Array {
@@ -271,7 +275,7 @@ export class Activation {
     this.endTurn(context);
     try {
       // The handler has not waited for its save.
-      if (this.saving !== undefined) await this.saving;
+      if (this.saving !== undefined || (!hasFailed && this.lastSave?.isObserved === false)) await this.lastSave;
     } catch (error) {
       [hasFailed, outcome] = [true, error];
     }
@@ -282,6 +286,7 @@ export class Activation {
       [hasFailed, outcome] = [true, error];
     }
     this.running = undefined;
+    this.lastSave = undefined;
     if (hasFailed) answer.reject(afterHandler(outcome));
     else answer.resolve(outcome);
     if (this.shard.host.mailboxes.callsOf(this).length > 0) await this.yieldIfDue();

@@ -92,6 +92,19 @@ describe('the state of an actor', () => {
     expect(await cluster.stateOf(key)).to.deep.equal({ cents: 100, notes: [] });
   });
 
+  it('rejects an instance with private fields, with its path', async () => {
+    class Money {
+      readonly #cents = 5;
+      get cents(): number {
+        return this.#cents;
+      }
+    }
+    const save: Script<Wallet> = (wallet) => wallet.save({ cents: 0, notes: [new Money()] });
+    for (const script of [save, ({ state }: Actor<Wallet>) => state.notes.push(new Money())])
+      expect((await fail(script)).message).to.include('state.notes[0] is an instance of Money');
+    expect(await reloaded()).to.deep.equal({ cents: 100, notes: [] });
+  });
+
   it('is current for a timer, whose changes throw', async () => {
     let [kept, notes]: [Actor<Wallet>?, unknown[]?] = [];
     await call((wallet) => {
@@ -141,6 +154,39 @@ describe('the state of an actor', () => {
     expect(cluster.warningsWith('large actor state')).to.deep.equal([
       { type: 'scripted', method: 'run', objects: 10_002 },
     ]);
+  });
+
+  it('fails a call that has ignored a rejected save, however long the handler goes on', async () => {
+    for (const [note, reason] of [
+      [new Uint8Array(2_100_000), 'KV_TOO_LARGE'],
+      [() => 1, 'OUTPUT_INVALID'],
+    ]) {
+      const ignore: Script<Wallet> = (wallet) => {
+        void wallet.save({ cents: 0, notes: [note] });
+        return cluster.sleep(500);
+      };
+      expect((await fail(ignore)).reason).to.equal(reason);
+      const handled = await call(async (wallet) => {
+        const saving = wallet.save({ cents: 0, notes: [note] });
+        await cluster.sleep(500);
+        try {
+          return await saving;
+        } catch {
+          return 'handled';
+        }
+      });
+      expect(handled).to.equal('handled');
+    }
+  });
+
+  it('is not replaced by what the change in place of an update happens to return', async () => {
+    const update = (change: (state: Wallet) => unknown) =>
+      cluster.read(key, async function* (wallet) {
+        yield await wallet.update(change as never);
+      });
+    await cluster.failure(update((state) => state.notes.push('tea')));
+    expect(await cluster.stateOf(key)).to.deep.equal({ cents: 100, notes: [] });
+    expect(await cluster.run(update(() => 'closed'))).to.deep.equal(['closed']);
   });
 
   it('holds typed arrays', async () => {
