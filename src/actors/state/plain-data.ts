@@ -69,11 +69,12 @@ function storedFormOf(part: unknown, state: unknown): unknown {
   }
 }
 
-/** Makes changes to one object throw a `TypeError`. That is impossible for a typed array, which stays as it is. */
+/** Makes changes to one copied object throw a `TypeError`. That is impossible for a typed array, which stays as it is. */
 export function lock(object: object): void {
   if (ArrayBuffer.isView(object) || !Object.isExtensible(object)) return;
-  if (object instanceof Map) Object.defineProperties(object, LOCKED_MAP);
-  else if (object instanceof Set) Object.defineProperties(object, LOCKED_SET);
+  const prototype: object | null = Object.getPrototypeOf(object);
+  if (prototype === Map.prototype) Object.defineProperties(object, LOCKED_MAP);
+  else if (prototype === Set.prototype) Object.defineProperties(object, LOCKED_SET);
   else if (isDate(object)) Object.defineProperties(object, LOCKED_DATE);
   Object.freeze(object);
 }
