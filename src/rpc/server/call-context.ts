@@ -43,9 +43,13 @@ export function createContext(call: CallState): CallContext {
 /** Returns the context for a copy that an interceptor passes on. Its client uses the copy's members, and it can be copied in turn. */
 export function contextOf(copy: CallContext): CallContext {
   if (types.isProxy(copy) || callOf(copy) === undefined) return copy;
-  const context = Object.create(copy);
-  if (ownClients.has(copy.client)) Object.defineProperty(context, 'client', inherited(PROTOTYPE, 'client'));
-  return new Proxy(context, COPYABLE);
+  // A spread holds the client of the original. An interceptor may also have put a wrapper or a mock in its place.
+  const { client } = copy;
+  const isOriginal =
+    !types.isProxy(client) &&
+    Object.hasOwn(Object(client), 'context') &&
+    callOf(Reflect.get(client, 'context')) === callOf(copy);
+  return new Proxy(Object.create(copy, isOriginal ? { client: CLIENT } : {}), COPYABLE);
 }
 
 /** The record behind a context or a copy of one; `undefined` for a context that a program has built, such as a mock. */
@@ -97,9 +101,7 @@ const CALL = Symbol.for('flotilla-rpc.call');
 
 type LinkedContext = CallContext & { readonly [CALL]: CallState };
 
-/** The clients that contexts have created, as opposed to those that interceptors have put in their place. */
-const ownClients = new WeakSet<object>();
-
+const VISIBLE = { enumerable: true, configurable: true };
 const PROTOTYPE = {};
 const FIELDS = ['method', 'peer', 'remote', 'protocol', 'headers', 'fairnessKey', 'deadline', 'earlyData'] as const;
 const GETTERS = ['signal', 'drainSignal', 'values', 'unsentBytes', 'propagateHeaders', 'earlierNames'] as const;
@@ -113,11 +115,8 @@ defineMember('remainingMs', ({ host }, context) => {
     return remainingMs((this !== undefined && CALL in this ? this : context).deadline, host.clock);
   };
 });
-defineMember('client', ({ host }, context) => {
-  const client = host.clientFor(context);
-  ownClients.add(client);
-  return client;
-});
+defineMember('client', ({ host }, context) => host.clientFor(context));
+const CLIENT = Object.getOwnPropertyDescriptor(PROTOTYPE, 'client') as PropertyDescriptor;
 
 const COPYABLE: ProxyHandler<CallContext> = {
   ownKeys: (context) => Reflect.ownKeys(withOwnMembers(context)),
@@ -125,33 +124,24 @@ const COPYABLE: ProxyHandler<CallContext> = {
 };
 
 function withOwnMembers(context: CallContext): CallContext {
-  const parent = Object.getPrototypeOf(context);
-  for (let at = parent; Object.getPrototypeOf(at) !== null; at = Object.getPrototypeOf(at)) {
-    const keys = Reflect.ownKeys(at).filter((key) => key !== 'constructor' && !Object.hasOwn(context, key));
-    for (const key of keys) Reflect.defineProperty(context, key, inherited(parent, key));
+  for (let at = Object.getPrototypeOf(context); Object.getPrototypeOf(at) !== null; at = Object.getPrototypeOf(at)) {
+    for (const key of Reflect.ownKeys(at)) {
+      if (key === 'constructor' || Object.hasOwn(context, key)) continue;
+      Reflect.defineProperty(context, key, Object.assign(Object.getOwnPropertyDescriptor(at, key) ?? {}, VISIBLE));
+    }
   }
   return context;
 }
 
+/** Defines a getter that an assignment replaces, as it would replace a value. */
 function defineMember(name: string, read: (call: CallState, context: CallContext) => unknown): void {
-  const get = (context: LinkedContext): unknown => read(context[CALL], context);
-  Object.defineProperty(PROTOTYPE, name, assignable(name, get));
-}
-
-function inherited(parent: object, key: PropertyKey): PropertyDescriptor {
-  return assignable(key, (context) => Reflect.get(parent, key, context));
-}
-
-/** Describes a getter that an assignment replaces, as it would replace a value. */
-function assignable(key: PropertyKey, get: (context: LinkedContext) => unknown): PropertyDescriptor {
-  return {
-    enumerable: true,
-    configurable: true,
+  Object.defineProperty(PROTOTYPE, name, {
+    ...VISIBLE,
     get(this: LinkedContext) {
-      return get(this);
+      return read(this[CALL], this);
     },
     set(this: object, value: unknown) {
-      Object.defineProperty(this, key, { value, writable: true, enumerable: true, configurable: true });
+      Object.defineProperty(this, name, { ...VISIBLE, value, writable: true });
     },
-  };
+  });
 }

@@ -19,7 +19,8 @@ export class DrainSignals<Call extends DrainedCall> {
     const controller = new AbortController();
     // A drain moves such a stream. If its handler returned first, the caller would take it for complete.
     if (call.isResumable) return controller.signal;
-    const stop = AsyncResource.bind((reason: RpcError) => controller.abort(reason));
+    const scope = new AsyncResource('FlotillaDrainSignal');
+    const stop = (reason: RpcError): void => scope.runInAsyncScope(() => controller.abort(reason));
     if (this.isDue(call)) stop(this.reason());
     else if (call.hasHandler) this.waiting.set(call, { deadlineMs: Number.POSITIVE_INFINITY, stop });
     return controller.signal;
