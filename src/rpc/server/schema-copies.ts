@@ -3,7 +3,7 @@
  * new object, for which V8 allocates 12 kB. So 1 MB of such rows would take 1 GB.
  */
 import type { StandardSchemaV1 } from '@standard-schema/spec';
-import { denseBytes, isPromise, LIMITS, makeSparse, objectOf } from '../../base/index.js';
+import { denseBytes, isPromise, LIMITS, makeSparse, objectOf, typeOf } from '../../base/index.js';
 
 type Result = StandardSchemaV1.Result<unknown>;
 
@@ -47,7 +47,8 @@ function collectIndexed(value: unknown, found: object[], depth: number): boolean
   if (depth > DEPTH_MAX) return false;
   if (Array.isArray(value)) return value.every((item) => collectIndexed(item, found, depth + 1));
   if (!isPlainObject(value)) {
-    return !(value instanceof Map || value instanceof Set) || collectIndexed([...value], found, depth);
+    const isCollection = ['Map', 'Set'].includes(typeOf(value));
+    return !isCollection || collectIndexed([...(value as Iterable<unknown>)], found, depth);
   }
   let count = 0;
   for (const key in value) {

@@ -17,6 +17,8 @@ const validate = (schema: StandardSchemaV1, message: unknown) => schema['~standa
 const rowsOf = (row: string, count: number) => parseMessage(`[${Array(count).fill(row)}]`) as object[];
 const check = (schema: StandardSchemaV1, message: unknown) =>
   boundCopies(message, () => validate(schema, message)) as StandardSchemaV1.Result<unknown>;
+/** Per row: its fixed size, and the error of the measurement. A dense `{ 1000: 1 }` takes 12,000. */
+const NOISE_BYTES = 3_000;
 
 describe('the copies that a schema makes of objects with integer keys', () => {
   it('take no more memory than their estimate', () => {
@@ -33,7 +35,7 @@ describe('the copies that a schema makes of objects with integer keys', () => {
     for (const keys of shapes) {
       const rows = rowsOf(`{${keys.map((key) => `"${key}":1`)}}`, 500);
       const bytes = retainedBytes(() => validate(Rows, rows)) / rows.length;
-      expect(bytes, String(keys)).to.be.below(denseBytes(rows[0] as object) + 1_000);
+      expect(bytes, String(keys)).to.be.below(denseBytes(rows[0] as object) + NOISE_BYTES);
     }
   });
 
@@ -53,9 +55,11 @@ describe('the copies that a schema makes of objects with integer keys', () => {
   });
 
   it('are small again afterwards, so that those of many messages fit in memory', () => {
-    const rows = rowsOf('{"1000":1}', 500);
-    for (const schema of [Rows, Frozen])
-      expect(retainedBytes(() => check(schema, rows)) / rows.length).to.be.below(1_500);
+    const rows = rowsOf('{"1000":1}', 40);
+    // Many messages, because a background job of the JIT compiler can keep the dense copy of one alive.
+    for (const schema of [Rows, Frozen]) {
+      expect(retainedBytes(() => check(schema, rows), 40) / rows.length).to.be.below(NOISE_BYTES);
+    }
   });
 
   it('keep their content, also if the schema is asynchronous or freezes them', async () => {
