@@ -434,11 +434,17 @@ export function implement<M extends Methods>(service: Service<M>, handlers: Hand
 function withSettledResults(handler: UntypedHandler): UntypedHandler {
   const asError = (thrown: unknown): Error => (isError(thrown) ? thrown : new Error(String(thrown), { cause: thrown }));
   return async (inputs, context) => {
-    const results = await handler(inputs, context);
+    const results = await handler(inputs, context && new Proxy(context, WITHOUT_CALLER));
     if (!Array.isArray(results) || !results.some(isThenable)) return results;
     return await Promise.all(results.map((result) => Promise.resolve(result).catch(asError)));
   };
 }
+
+/** As in the type `BatchContext`. With the server's empty stand-ins, a JavaScript handler would take every caller for anonymous. */
+const WITHOUT_CALLER: ProxyHandler<CallContext> = {
+  get: (context, key) =>
+    key === 'headers' || key === 'peer' || key === 'values' ? undefined : Reflect.get(context, key),
+};
 
 /** The prefix of the framework's own services. Workers do not advertise them. */
 export const INTERNAL_PREFIX = 'flotilla.';

@@ -123,8 +123,11 @@ describe('a batched method', () => {
     const [invalid, ...others] = await cluster.run(Promise.all(calls));
     expect(invalid).to.match(/^INPUT_INVALID/);
     expect(others).to.deep.equal([0, 'APPLICATION: no 1', 'HANDLER_FAILED: the handler of model.double failed', 3]);
-    const { peer, setHeader } = batches[0]!.context as unknown as CallContext;
-    for (const use of [() => peer.demand('call'), () => setHeader('a', 'b')]) expect(use).to.throw('context.calls[i]');
+    const context = batches[0]!.context as unknown as CallContext;
+    expect(() => context.setHeader('a', 'b')).to.throw('context.calls[i]');
+    for (const { headers, peer, values } of [context, { ...context }]) {
+      expect([headers, peer, values]).to.deep.equal([undefined, undefined, undefined]);
+    }
     expect(echoes).to.deep.equal(['0 k0', '1 k1', '2 k2', '3 k3']);
     expect(batches.map(({ inputs }) => inputs)).to.deep.equal([[0, 1, 2, 3]]);
   });
