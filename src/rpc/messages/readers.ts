@@ -3,8 +3,8 @@
  * nothing of a stream, and its `return` closes the stream even if it is unread or quiet.
  */
 import type { Interface } from 'node:readline';
-import { PassThrough, pipeline, Readable } from 'node:stream';
-import { LIMITS, operationError, type RpcError } from '../../base/index.js';
+import { isErrored, isReadable, PassThrough, pipeline, Readable } from 'node:stream';
+import { LIMITS, operationError, type RpcError, typeOf } from '../../base/index.js';
 import { isPipelineSource } from '../stream-input.js';
 import { hasMethod, isNodeStream, isReadline, isWebStream } from './source-kinds.js';
 
@@ -113,6 +113,9 @@ function lineReader(lines: Interface, input: Readable): AsyncIterator<unknown> {
 
 /** The lock also keeps `fetch` from cancelling a body when its `Response` is garbage collected. */
 function webReader(stream: ReadableStream<unknown>, onError: (error: unknown) => void): AsyncIterator<unknown> {
+  // One that was cancelled in that way, or read to its end, would seem empty.
+  const state = stream as unknown as Readable;
+  if (Readable.isDisturbed(state) && !isReadable(state) && !isErrored(state)) throw missedError();
   const isBytes = isByteStream(stream);
   const reader = stream.getReader();
   reader.closed?.catch(onError);
@@ -128,7 +131,8 @@ function webReader(stream: ReadableStream<unknown>, onError: (error: unknown) =>
 function isByteStream(stream: ReadableStream<unknown>): boolean {
   try {
     stream.getReader({ mode: 'byob' }).releaseLock();
-    return stream instanceof ReadableStream;
+    // A wrapper of a stream may ignore the mode.
+    return typeOf(stream) === 'ReadableStream';
   } catch {
     return false;
   }

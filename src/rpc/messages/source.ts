@@ -44,6 +44,8 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
    */
   static ofInput(input: object, onError?: (error: unknown) => void): MessageSource {
     const source = MessageSource.claim(input, onError);
+    // A cursor that the call has closed would seem empty to the next one.
+    if (hasMethod(input, 'next')) markUsed(input);
     source.start();
     return source;
   }

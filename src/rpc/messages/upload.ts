@@ -140,7 +140,6 @@ export class Upload implements AsyncIterable<unknown> {
   private open(onError?: (error: unknown) => void): MessageSource {
     if (this.source !== undefined) return this.source;
     this.source = MessageSource.ofInput(this.messages, onError);
-    if (hasMethod(this.messages, 'next')) markUsed(this.messages);
     if (this.isClosed) void this.source.close();
     return this.source;
   }

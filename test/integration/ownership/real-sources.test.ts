@@ -89,6 +89,12 @@ describe('a source with real I/O', () => {
     expect(await client.service(Files).store(await fetchBody())).to.equal('abc');
   });
 
+  it('rejects such a body if the response was collected before the call', async () => {
+    const client = await cluster.client();
+    const body = await afterCollection(await fetchBody());
+    expect((await errorOf(client.service(Files).store(body))).message).to.include('without an await');
+  });
+
   it('downloads such a body from a handler', async () => {
     const client = await cluster.client();
     expect(await textOf(client.service(Files).load(null))).to.equal('abc');

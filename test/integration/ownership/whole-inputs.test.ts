@@ -371,6 +371,14 @@ describe('the whole input', () => {
       expect((await errorOf(world.run(connect().store(cursor)))).message).to.include('reopenable');
     });
 
+    it('with a hand-written cursor that the function of reopenable returns again', async () => {
+      serve();
+      const rows = wrapped('abc');
+      const cursor = { next: () => rows.next(), [Symbol.asyncIterator]: () => cursor };
+      failAfter = 1;
+      expect(await outcomeOf(connect(retry).store(reopenable(() => cursor)))).to.equal('INPUT_INVALID');
+    });
+
     it('with the iterator of events.on', async () => {
       serve();
       const [input, files] = [on(emitLetters(new EventEmitter()), 'data'), connect()];
