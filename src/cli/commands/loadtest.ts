@@ -9,7 +9,7 @@ export function addLoadtest(program: Command, finish: Finish): void {
   const command = program
     .command('loadtest')
     .description(
-      'Call a method of any kind, or run a script, repeatedly and report throughput and latencies. The exit code is 1 if a call failed or a threshold is not met. The methods kv.put and kv.get write and read the key-value store.',
+      'Call a method of any kind, or run a script, repeatedly and report throughput and latencies. The exit code is 1 if a call failed, was not sent or did not finish, or if a threshold is not met. The methods kv.put and kv.get write and read the key-value store.',
     )
     .argument('[METHOD]', 'SERVICE.METHOD', 'echo.echo');
   for (const option of [...loadOptions(), ...callOptions(), ...resultOptions()]) command.addOption(option);
@@ -95,7 +95,7 @@ function resultOptions(): Option[] {
   return [
     new Option(
       '--threshold <CONDITIONS>',
-      "exit with 1 unless these hold, such as 'p99<200ms,errors<1%,unsent=0,rate>=500'; may be repeated (default: no call may fail)",
+      "exit with 1 unless these hold, such as 'p99<200ms,errors<1%,unsent=0,rate>=500'; may be repeated (default: no call may fail or be unsent)",
     )
       .argParser(thresholdList)
       .conflicts('sweep'),

@@ -7,7 +7,12 @@ export function milliseconds(latencyMs: number): string {
 
 /** Formats calls per second: `0.25`, `39.6`, `12,000`. */
 export function formatRate(perSecond: number): string {
-  return perSecond < 100 ? String(Number(perSecond.toPrecision(3))) : formatCount(Math.round(perSecond));
+  return perSecond < 100 ? String(roundRate(perSecond)) : formatCount(roundRate(perSecond));
+}
+
+/** Three significant digits, or a whole number. */
+export function roundRate(rate: number): number {
+  return rate < 100 ? Number(rate.toPrecision(3)) : Math.round(rate);
 }
 
 /** Formats a share of 1 with three significant digits: `0.002 %`, `80.7 %`. */

@@ -1,67 +1,57 @@
-import type { ClusterClient } from '../../client/index.js';
 import type { ReportPage } from '../../dashboard/index.js';
 import type { SweepLoads } from '../input/flags.js';
 import { ProgressLine } from '../output/progress-line.js';
-import type { LoadFlags } from './load-flags.js';
 import { measureLoad, type TestPlan } from './measure-load.js';
 import { LoadProgress } from './progress.js';
 import { isStopped, LoadRecord } from './record.js';
 import { createReport, type ReportParts } from './report.js';
-import { type Course, sweepPage, testPage } from './report-page.js';
-import { formatReport, verdictText } from './report-text.js';
-import { type LoadTarget, type RunCall, systemLoadClock } from './run-load.js';
+import { sweepPage, testPage } from './report-page.js';
+import { formatReport } from './report-text.js';
+import type { LoadTarget, RunCall } from './run-load.js';
 import { runSweep } from './sweep.js';
-import { formatSweep, problemsOf, type SweepReport } from './sweep-report.js';
-import type { TestPeriod } from './test-period.js';
+import { formatSweep, type SweepReport, sweepVerdict } from './sweep-report.js';
 import { FIRST_INTERVAL_MS } from './timeline.js';
-import { verdictOf } from './verdict.js';
+import { type Verdict, verdictOf } from './verdict.js';
 import { WorkerLog } from './worker-log.js';
-import type { Workload } from './workload.js';
+import type { Workload, WorkloadParts } from './workload.js';
 
-export interface TestParts {
+export interface TestParts extends WorkloadParts {
   /** The method, or the file of the script. */
   readonly name: string;
-  readonly client: ClusterClient;
-  readonly flags: LoadFlags;
-  readonly period: TestPeriod;
   readonly workload: Workload;
 }
 
 export interface TestResult {
   /** What `--json` prints. */
-  readonly report: object;
+  readonly report: Verdict;
   readonly text: string;
-  /** Why the test has not passed, for those who would only see the JSON. */
-  readonly warning: string | undefined;
-  /** Only with `--report`. */
-  readonly page: ReportPage | undefined;
-  readonly hasFailed: boolean;
+  readonly page: () => ReportPage;
 }
 
 /** Runs a workload, shows its progress, and follows the workers meanwhile. */
 export class LoadTest {
   private readonly parts: TestParts;
   private readonly workers: WorkerLog;
+  private readonly plan: TestPlan;
+  private readonly progress: LoadProgress;
+  private readonly record: LoadRecord;
   private readonly target: Omit<LoadTarget, 'onPhaseEnd'>;
-  /** Calls end at their timeout, but an iteration of a script may never end. */
-  private readonly graceMs: number | undefined;
 
   constructor(parts: TestParts) {
-    const { client, flags, period, workload } = parts;
+    const { client, period, workload } = parts;
     this.parts = parts;
     this.workers = new WorkerLog(client.observedWorkers());
+    this.plan = planOf(parts);
+    this.progress = new LoadProgress(process.stderr, this.plan);
+    this.record = new LoadRecord(period, (error) => this.progress.showError(error));
     const onEnd = (call: RunCall): void => this.addToTimeline(call);
-    this.target = { call: workload.call, clock: systemLoadClock, signal: period.interrupted, onEnd };
-    this.graceMs = workload.kind === 'script' ? flags.timeout : undefined;
+    this.target = { call: workload.call, clock: period.clock, signal: period.interrupted, onEnd };
   }
 
   async runConstant(): Promise<TestResult> {
-    const { name, client, flags, period, workload } = this.parts;
-    const { workers } = this;
+    const { name, client, flags, period, workload, inputs } = this.parts;
+    const { workers, plan, progress, record } = this;
     const { kind, methods = new Map<string, never>() } = workload;
-    const plan = this.constantPlan();
-    const progress = new LoadProgress(process.stderr, plan);
-    const record = new LoadRecord({ ended: period.ended, onNewError: (error) => progress.showError(error) });
     const messages = (): number =>
       [...methods.values()].reduce((sum, { stream }) => sum + (stream?.total.received.messages ?? 0), 0);
     let before = client.stats();
@@ -78,47 +68,29 @@ export class LoadTest {
     clearInterval(timer);
     progress.end();
     const after = client.stats();
-    const [retries, rescues] = [after.retries - before.retries, after.rescues - before.rescues];
-    const hasPayload = kind !== 'script' && flags.input === undefined && flags.inputFile === undefined;
-    const payloadBytes = hasPayload ? flags.payload : undefined;
     const parts: ReportParts = {
       method: name,
       kind,
-      payloadBytes,
+      payloadBytes: kind === 'script' || inputs !== undefined ? undefined : flags.payload,
       plan,
       measurement,
       record,
       methods,
-      retries,
-      rescues,
+      retries: after.retries - before.retries,
+      rescues: after.rescues - before.rescues,
       workers,
-      wasInterrupted: period.interrupted.aborted,
+      period,
       unhandled: workload.unhandled?.errorCounts() ?? [],
     };
-    const figures = createReport(parts);
-    const report = { ...figures, ...verdictOf(figures, parts, flags.threshold ?? []) };
-    const course = this.course();
-    return {
-      report,
-      text: formatReport(report),
-      warning: report.verdict === 'passed' ? undefined : verdictText(report),
-      page: course && testPage(report, parts, course),
-      hasFailed: report.verdict === 'failed',
-    };
+    const report = verdictOf(createReport(parts), parts, flags.threshold ?? []);
+    return { report, text: formatReport(report), page: () => testPage(report, parts) };
   }
 
   async runSweep(loads: SweepLoads): Promise<TestResult> {
     const { name, flags, period, workload } = this.parts;
     const { concurrency = OPEN_CONCURRENCY, timeout: timeoutMs } = flags;
-    const durationMs = flags.duration * 1_000;
-    const plan = {
-      loads,
-      concurrency,
-      durationMs,
-      timeoutMs,
-      warmupMs: millisecondsOf(flags.warmup),
-      graceMs: this.graceMs,
-    };
+    const { durationMs, warmupMs, graceMs } = this.plan;
+    const plan = { loads, concurrency, durationMs, timeoutMs, warmupMs, graceMs };
     const line = new ProgressLine();
     const onProgress = (text: string): void => line.show(text);
     const onStep = (label: string): unknown => period.timeline?.marks.push({ atMs: period.nowMs(), label });
@@ -129,30 +101,9 @@ export class LoadTest {
     );
     const workers = { workers: Object.fromEntries(this.workers.counts()), workerEvents: this.workers.events };
     const unhandled = workload.unhandled?.errorCounts();
-    const report: SweepReport = { method: name, timeoutMs, durationMs, ...result, unhandled, ...workers };
-    const course = this.course();
-    const hasFailed = problemsOf(report).length > 0;
-    return {
-      report,
-      text: formatSweep(report),
-      warning: undefined,
-      page: course && sweepPage(report, course),
-      hasFailed,
-    };
-  }
-
-  private constantPlan(): TestPlan {
-    const { concurrency, duration, rate, calls, warmup } = this.parts.flags;
-    // More callers than calls would only load the warm-up.
-    const callers = Math.min(concurrency ?? CLOSED_CONCURRENCY, calls ?? Number.POSITIVE_INFINITY);
-    return {
-      concurrency: rate === undefined ? callers : (concurrency ?? OPEN_CONCURRENCY),
-      ratePerSecond: rate,
-      durationMs: duration * 1_000,
-      calls,
-      warmupMs: millisecondsOf(warmup),
-      graceMs: this.graceMs,
-    };
+    const verdict = sweepVerdict(result, unhandled ?? [], result.steps.length < loads.values.length);
+    const report: SweepReport = { method: name, timeoutMs, durationMs, ...result, unhandled, ...workers, ...verdict };
+    return { report, text: formatSweep(report), page: () => sweepPage(report, period) };
   }
 
   private async observe<Result>(run: () => Promise<Result>): Promise<Result> {
@@ -177,18 +128,25 @@ export class LoadTest {
     const { period } = this.parts;
     const interval = period.timeline?.at(period.nowMs());
     if (interval === undefined || outcome === 'unsent') return;
-    if (outcome === 'successful') interval.successes.add(endMs - startMs);
-    else if (!isStopped(error, period.ended)) interval.failed += 1;
-  }
-
-  private course(): Course | undefined {
-    const { period } = this.parts;
-    return period.timeline && { timeline: period.timeline, elapsedMs: period.nowMs() };
+    if (error && isStopped(error, period.ended) && !this.record.hasHung(endMs - startMs)) return;
+    interval.latencies.add(endMs - startMs);
+    interval[outcome === 'successful' ? 'successes' : 'failed'] += 1;
   }
 }
 
-function millisecondsOf(seconds: number | undefined): number | undefined {
-  return seconds === undefined ? undefined : seconds * 1_000;
+function planOf({ flags, workload }: TestParts): TestPlan {
+  const { concurrency, duration, rate, calls, warmup, timeout } = flags;
+  // More callers than calls would only load the warm-up.
+  const callers = Math.min(concurrency ?? CLOSED_CONCURRENCY, calls ?? Number.POSITIVE_INFINITY);
+  return {
+    concurrency: rate === undefined ? callers : (concurrency ?? OPEN_CONCURRENCY),
+    ratePerSecond: rate,
+    durationMs: duration * 1_000,
+    calls,
+    warmupMs: warmup === undefined ? undefined : warmup * 1_000,
+    // Calls end at their timeout, but an iteration of a script may never end.
+    graceMs: workload.kind === 'script' ? timeout : undefined,
+  };
 }
 
 const CLOSED_CONCURRENCY = 64;

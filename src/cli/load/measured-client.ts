@@ -54,7 +54,7 @@ export class MeasuredClient {
       const reply = clientStream.call(client, method, counted(stream, inputs), this.withFilter(options));
       reply.then(
         () => stream.succeed(),
-        (error: unknown) => stream.fail(error),
+        (error: unknown) => stream.fail(error, false),
       );
       return reply;
     };
@@ -66,7 +66,7 @@ export class MeasuredClient {
   }
 
   private open({ name }: MethodRef): MeasuredStream {
-    return this.recordOf(name).openStream(this.waitedMs, this.defaults.streamTimeoutMs);
+    return this.recordOf(name).openStream(this.waitedMs);
   }
 
   private recordOf(name: string): MethodRecord {

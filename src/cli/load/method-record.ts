@@ -28,24 +28,20 @@ export class MethodRecord {
     try {
       const reply = await call();
       const error = errorIn?.(reply);
-      if (error !== undefined && period.isMeasuring) record.failure(error);
+      if (error !== undefined && period.isMeasuring) record.failure(error, period.nowMs() - startMs);
       else if (isMeasured) record.success(period.nowMs() - startMs);
       return reply;
     } catch (error) {
-      if (period.isMeasuring) record.failure(error);
+      if (period.isMeasuring) record.failure(error, period.nowMs() - startMs);
       throw error;
     } finally {
       this.inFlight -= 1;
     }
   }
 
-  /**
-   * Begins to measure a streaming call.
-   *
-   * @param waitedMs see `LoadTarget`
-   */
-  openStream(waitedMs: number, timeoutMs: number | undefined): MeasuredStream {
-    this.stream ??= new StreamRecord(this.period, timeoutMs);
+  /** Begins to measure a streaming call. For `waitedMs`, see `LoadTarget`. */
+  openStream(waitedMs: number): MeasuredStream {
+    this.stream ??= new StreamRecord(this.period);
     return new MeasuredStream(this.period, this.record, this.stream, waitedMs);
   }
 }

@@ -44,7 +44,7 @@ export class LoadProgress {
             `${rate(calls - last.calls)}/s`,
             ...(messages === 0 ? [] : [`${rate(messages - last.messages)} messages/s`]),
             ...(messages > 0 && record.calls === 0 ? [] : [50, 99]).map(
-              (percentile) => `p${percentile} ${milliseconds(record.successes.percentileMs(percentile))}`,
+              (percentile) => `p${percentile} ${milliseconds(record.latencies.percentileMs(percentile))}`,
             ),
             ...(record.failed === 0 ? [] : [`${formatCount(record.failed)} failed`]),
           ];

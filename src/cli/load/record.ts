@@ -1,5 +1,6 @@
-import { build, type Histogram } from 'hdr-histogram-js';
+import { build, type Histogram, type JsHistogram } from 'hdr-histogram-js';
 import { RpcError } from '../../base/index.js';
+import type { TestPeriod } from './test-period.js';
 
 /** Latencies in milliseconds. */
 export interface Latencies {
@@ -20,57 +21,63 @@ export interface ErrorCount {
   readonly message: string;
 }
 
-export interface RecordOptions {
-  /** Aborted at the end of the load. A call that is cancelled afterwards has been stopped, and has not failed. */
-  readonly ended?: AbortSignal;
-  /** Called for the first error of each code and reason. */
-  readonly onNewError?: (error: ErrorCount) => void;
-}
-
 /** Latencies and errors of the calls that have ended so far. */
 export class LoadRecord {
+  /** Calls that succeeded. */
+  calls = 0;
   failed = 0;
+  /** Calls that were cancelled after the end of the load. */
   stopped = 0;
   /** For how long the oldest of the stopped calls had been running. */
   stoppedAfterMs = 0;
-  /** The latencies of the calls that succeeded. */
-  readonly successes = new LatencyHistogram();
+  /** How long each caller waited, whatever the outcome. Otherwise a service could improve its latencies by not answering. */
+  readonly latencies = new LatencyHistogram();
   private readonly errors = new Map<string, { code: string; reason: string; count: number; message: string }>();
-  private readonly options: RecordOptions;
+  private readonly period: Partial<Pick<TestPeriod, 'ended' | 'hasStoppedFeeds' | 'hangMs'>>;
+  private readonly onNewError: ((error: ErrorCount) => void) | undefined;
 
-  constructor(options: RecordOptions = {}) {
-    this.options = options;
-  }
-
-  /** Number of calls that succeeded. */
-  get calls(): number {
-    return this.successes.count;
+  /** @param onNewError called for the first error of each code and reason */
+  constructor(period: LoadRecord['period'] = {}, onNewError?: LoadRecord['onNewError']) {
+    this.period = period;
+    this.onNewError = onNewError;
   }
 
   get ended(): number {
     return this.calls + this.failed + this.stopped;
   }
 
+  /** Whether the calls may be meant to run until they are stopped. */
+  get mayBeEndless(): boolean {
+    return this.calls === 0 || this.period.hasStoppedFeeds === true;
+  }
+
   success(latencyMs: number): void {
-    this.successes.add(latencyMs);
+    this.calls += 1;
+    this.latencies.add(latencyMs);
   }
 
   failure(error: unknown, latencyMs = 0): void {
-    if (isStopped(error, this.options.ended)) {
+    const wasStopped = isStopped(error, this.period.ended);
+    if (wasStopped && !this.hasHung(latencyMs)) {
       this.stopped += 1;
       this.stoppedAfterMs = Math.max(this.stoppedAfterMs, latencyMs);
+      if (!this.period.hasStoppedFeeds) this.latencies.add(latencyMs);
       return;
     }
-    const { code, reason, message } = kindOf(error);
+    const cause = wasStopped ? RpcError.of('DEADLINE', HUNG) : error;
+    const { code, reason, message } = kindOf(cause);
     this.failed += 1;
+    this.latencies.addFailure(latencyMs, cause);
     const key = `${code} ${reason}`;
-    const known = this.errors.get(key);
-    if (known !== undefined) known.count += 1;
-    else {
-      const first = { code, reason, count: 1, message };
-      this.errors.set(key, first);
-      this.options.onNewError?.(first);
-    }
+    const known = this.errors.get(key) ?? { code, reason, count: 0, message };
+    this.errors.set(key, known);
+    known.count += 1;
+    if (known.count === 1) this.onNewError?.(known);
+  }
+
+  /** Whether a call that is stopped after this time counts as timed out. */
+  hasHung(latencyMs: number): boolean {
+    return latencyMs > (this.period.hangMs ?? Number.POSITIVE_INFINITY) && !this.mayBeEndless;
   }
 
   /** Errors by code and reason, the most frequent one first. */
@@ -99,6 +106,8 @@ function kindOf(error: unknown): Omit<ErrorCount, 'count'> {
 
 /** Records latencies in constant memory. The figures of an empty histogram are 0. */
 export class LatencyHistogram {
+  /** The number of latencies that a timeout has cut short. */
+  timedOut = 0;
   private readonly histogram: Histogram;
 
   constructor(significantDigits: 2 | 3 = 3) {
@@ -119,7 +128,17 @@ export class LatencyHistogram {
   }
 
   add(latencyMs: number): void {
-    this.histogram.recordValue(Math.min(Math.max(Math.round(latencyMs * TICKS_PER_MS), 1), TICKS_MAX));
+    this.histogram.recordValue(ticksOf(latencyMs));
+  }
+
+  addFailure(latencyMs: number, error: unknown): void {
+    this.add(latencyMs);
+    if (RpcError.from(error).code === 'DEADLINE_EXCEEDED') this.timedOut += 1;
+  }
+
+  /** The value that a percentile has if it falls on this latency. */
+  round(latencyMs: number): number {
+    return (this.histogram as JsHistogram).highestEquivalentValue(ticksOf(latencyMs)) / TICKS_PER_MS;
   }
 
   merge(other: LatencyHistogram): void {
@@ -138,6 +157,11 @@ export class LatencyHistogram {
   }
 }
 
+function ticksOf(latencyMs: number): number {
+  return Math.min(Math.max(Math.round(latencyMs * TICKS_PER_MS), 1), TICKS_MAX);
+}
+
+const HUNG = 'the end of the test stopped a call that had run for more than half of the test, although others finished';
 /** The histogram counts in tenths of a microsecond, up to the longest `--timeout`. */
 const TICKS_PER_MS = 10_000;
 const TICKS_MAX = 86_400_000 * TICKS_PER_MS;

@@ -1,42 +1,35 @@
 /** The contents of the page that `--report` writes. */
 import type { ReportChart, ReportPage } from '../../dashboard/index.js';
 import type { LatencyHistogram } from './record.js';
-import type { LoadReport, ReportParts } from './report.js';
-import { errorsTable, eventsTable, summaryOf, tablesOf, workersTable } from './report-text.js';
-import { problemsOf, type SweepReport, stepsTable, sweepNotes, sweepSummary } from './sweep-report.js';
-import type { Interval, Timeline } from './timeline.js';
-import { unitOf, type Verdict, verdictWord } from './verdict.js';
+import type { ReportParts } from './report.js';
+import { clusterTables, summaryOf, tablesOf } from './report-text.js';
+import { type SweepReport, stepsTable, sweepSummary } from './sweep-report.js';
+import type { TestPeriod } from './test-period.js';
+import type { Interval } from './timeline.js';
+import { type JudgedReport, unitOf } from './verdict.js';
 import { ID_ORDER, type WorkerEvent } from './worker-log.js';
 
-/** The timeline of a test that has ended after `elapsedMs`. */
-export interface Course {
-  readonly timeline: Timeline;
-  readonly elapsedMs: number;
-}
-
-export function testPage(report: LoadReport & Verdict, parts: ReportParts, course: Course): ReportPage {
+export function testPage(report: JudgedReport, parts: ReportParts): ReportPage {
   const { method, verdict, problems, notes } = report;
-  const histograms: [string, LatencyHistogram | undefined][] =
+  const stream = parts.methods.get(method)?.stream;
+  const histograms: Record<string, LatencyHistogram | undefined> =
     report.kind === 'script'
-      ? [...parts.methods].map(([name, { record }]) => [name, record.successes])
-      : [
-          ['first message', parts.methods.get(method)?.stream?.firstMessages],
-          ['gap between messages', parts.methods.get(method)?.stream?.gaps],
-        ];
-  const percentiles = percentileChart([[unitOf(report), parts.record.successes], ...histograms]);
+      ? Object.fromEntries([...parts.methods].map(([name, { record }]) => [name, record.latencies]))
+      : { 'first message': stream?.firstMessages, 'gap between messages': stream?.gaps };
+  const percentiles = percentileChart([[unitOf(report), parts.record.latencies], ...Object.entries(histograms)]);
   return {
     title: method,
     verdict,
     problems,
     notes,
     summary: summaryOf(report),
-    charts: [...timeCharts(unitOf(report), course, report.workerEvents), percentiles].filter(hasValues),
+    charts: [...timeCharts(unitOf(report), parts.period, report.workerEvents), percentiles].filter(hasValues),
     tables: tablesOf(report),
   };
 }
 
-export function sweepPage(report: SweepReport, course: Course): ReportPage {
-  const { steps } = report;
+export function sweepPage(report: SweepReport, period: TestPeriod): ReportPage {
+  const { steps, verdict, problems, notes } = report;
   const x = { unit: 'offered', values: steps.map(({ perSecond }) => perSecond.offered) } as const;
   const rates: ReportChart = {
     title: 'Outcomes by offered load',
@@ -58,25 +51,20 @@ export function sweepPage(report: SweepReport, course: Course): ReportPage {
       values: steps.map(({ latencyMs }) => latencyMs?.[key] ?? null),
     })),
   };
-  const problems = problemsOf(report);
-  const tables = [
-    stepsTable(steps),
-    workersTable(report.workers),
-    eventsTable(report.workerEvents),
-    errorsTable(report.errors),
-  ];
   return {
     title: report.method,
-    verdict: verdictWord(problems.length > 0, steps.length === 0),
+    verdict,
     problems,
-    notes: sweepNotes(steps),
+    notes,
     summary: sweepSummary(report),
-    charts: [rates, latencies, ...timeCharts('calls', course, report.workerEvents)].filter(hasValues),
-    tables: tables.filter(({ rows }) => rows.length > 0),
+    charts: [rates, latencies, ...timeCharts('calls', period, report.workerEvents)].filter(hasValues),
+    tables: [stepsTable(steps), ...clusterTables(report)],
   };
 }
 
-function timeCharts(unit: string, { timeline, elapsedMs }: Course, events: readonly WorkerEvent[]): ReportChart[] {
+function timeCharts(unit: string, period: TestPeriod, events: readonly WorkerEvent[]): ReportChart[] {
+  const [timeline, elapsedMs] = [period.timeline, period.nowMs()];
+  if (timeline === undefined) return [];
   timeline.end(elapsedMs);
   const { intervalMs, intervals } = timeline;
   const lengthMs = (at: number): number => (at === intervals.length - 1 ? elapsedMs - at * intervalMs : intervalMs);
@@ -90,18 +78,18 @@ function timeCharts(unit: string, { timeline, elapsedMs }: Course, events: reado
     values: intervals.map((interval, at) => (1_000 * count(interval)) / lengthMs(at)),
   });
   // Later lines are drawn over earlier ones.
-  const latencies = (name: 'successes' | 'firstMessages') =>
+  const percentiles = (name: 'latencies' | 'firstMessages') =>
     Object.entries({ max: 100, p99: 99, p50: 50 }).map(([label, percentile]) => ({
       label,
       values: intervals.map((interval) =>
         interval[name].count === 0 ? null : interval[name].percentileMs(percentile),
       ),
     }));
-  const outcomes = [rate('successful', ({ successes }) => successes.count), rate('failed', ({ failed }) => failed)];
+  const outcomes = [rate('successful', ({ successes }) => successes), rate('failed', ({ failed }) => failed)];
   return [
     { title: `Rate of ${unit}`, unit: 'perSecond', series: outcomes, ...common },
-    { title: `Latency of ${unit}`, unit: 'ms', series: latencies('successes'), ...common },
-    { title: 'Time to the first message', unit: 'ms', series: latencies('firstMessages'), ...common },
+    { title: `Latency of ${unit}`, unit: 'ms', series: percentiles('latencies'), ...common },
+    { title: 'Time to the first message', unit: 'ms', series: percentiles('firstMessages'), ...common },
     {
       title: 'Messages received',
       unit: 'perSecond',

@@ -5,13 +5,13 @@ import { formatBytes, formatCount, formatPairs, formatTable, orDash, type TableC
 import { formatRate, milliseconds, seconds } from './figures.js';
 import type { ErrorCount, Latencies } from './record.js';
 import type { LoadReport, MethodFigures } from './report.js';
-import { unitOf, type Verdict } from './verdict.js';
+import { type JudgedReport, unitOf, type Verdict } from './verdict.js';
 import type { WorkerEvent } from './worker-log.js';
 
 export type Pair = readonly [name: string, value: string];
 
 /** The report as readable text. */
-export function formatReport(report: LoadReport & Verdict): string {
+export function formatReport(report: JudgedReport): string {
   return [formatPairs(summaryOf(report)), ...tablesOf(report).map(tableText), verdictText(report)].join('\n\n');
 }
 
@@ -53,16 +53,14 @@ function loadText(report: LoadReport): string {
 }
 
 /** The tables that have rows. */
-export function tablesOf(report: LoadReport & Verdict): ReportTable[] {
+export function tablesOf(report: JudgedReport): ReportTable[] {
   const methods = report.methods ?? [report];
   const methodErrors = report.methods?.flatMap(({ method, errors }) => errors.map((error) => ({ method, ...error })));
   const tables = [
     methodsTable(report.methods ?? []),
     timingTable(methods),
     flowTable(methods),
-    workersTable(report.workers),
-    eventsTable(report.workerEvents),
-    errorsTable(report.errors),
+    ...clusterTables(report),
     tableOf('Errors by method', [{ title: 'METHOD', value: ({ method }) => method }, ...ERRORS], methodErrors ?? []),
     tableOf(
       'Thresholds',
@@ -132,9 +130,10 @@ function latencyColumns<Row>(latenciesOf: (row: Row) => Latencies | undefined): 
   }));
 }
 
-export function workersTable(workers: LoadReport['workers']): ReportTable {
-  const total = Object.values(workers).reduce((sum, calls) => sum + calls, 0);
-  return tableOf(
+/** The tables that a sweep has too. */
+export function clusterTables(report: Pick<LoadReport, 'workers' | 'workerEvents' | 'errors'>): ReportTable[] {
+  const total = Object.values(report.workers).reduce((sum, calls) => sum + calls, 0);
+  const workers = tableOf(
     'Workers',
     [
       { title: 'WORKER', value: ([id]) => id },
@@ -142,23 +141,10 @@ export function workersTable(workers: LoadReport['workers']): ReportTable {
       { title: 'SHARE', value: ([, calls]) => `${((100 * calls) / total).toFixed(1)} %`, align: 'right' },
     ],
     // Jobs and the key-value store send no calls to workers.
-    total === 0 ? [] : Object.entries(workers),
+    total === 0 ? [] : Object.entries(report.workers),
   );
-}
-
-export function eventsTable(events: readonly WorkerEvent[]): ReportTable {
-  return tableOf(
-    'Changes of workers',
-    [
-      { title: 'TIME', value: ({ atMs }) => seconds(atMs) },
-      { title: 'CHANGE', value: ({ worker, event }) => `${worker} ${event}` },
-    ],
-    events,
-  );
-}
-
-export function errorsTable(errors: readonly ErrorCount[]): ReportTable {
-  return tableOf('Errors', ERRORS, errors);
+  const events = tableOf('Changes of workers', EVENTS, report.workerEvents);
+  return [workers, events, tableOf('Errors', ERRORS, report.errors)].filter(({ rows }) => rows.length > 0);
 }
 
 export function tableOf<Row>(title: string, columns: readonly TableColumn<Row>[], rows: readonly Row[]): ReportTable {
@@ -172,6 +158,10 @@ export function tableText({ columns, rows }: ReportTable): string {
   );
 }
 
+const EVENTS: readonly TableColumn<WorkerEvent>[] = [
+  { title: 'TIME', value: ({ atMs }) => seconds(atMs) },
+  { title: 'CHANGE', value: ({ worker, event }) => `${worker} ${event}` },
+];
 const ERRORS: readonly TableColumn<ErrorCount>[] = [
   { title: 'ERROR', value: ({ code, reason }) => `${code} (${reason})` },
   { title: 'COUNT', value: ({ count }) => formatCount(count), align: 'right' },

@@ -1,8 +1,10 @@
 /** The figures of a test with a constant load. */
+import { roundRate } from './figures.js';
 import type { Measurement, TestPlan } from './measure-load.js';
 import type { MethodRecord } from './method-record.js';
 import type { ErrorCount, Latencies, LoadRecord } from './record.js';
 import type { Direction, StreamRecord } from './stream-record.js';
+import type { TestPeriod } from './test-period.js';
 import type { WorkerEvent, WorkerLog } from './worker-log.js';
 import type { Workload } from './workload.js';
 
@@ -72,7 +74,7 @@ export interface ReportParts extends Pick<LoadReport, 'method' | 'kind' | 'paylo
   readonly record: LoadRecord;
   readonly methods: ReadonlyMap<string, MethodRecord>;
   readonly workers: WorkerLog;
-  readonly wasInterrupted: boolean;
+  readonly period: TestPeriod;
   /** Errors of a script that belong to no iteration. */
   readonly unhandled: readonly ErrorCount[];
 }
@@ -109,7 +111,7 @@ function figuresOf(record: LoadRecord, stream: StreamRecord | undefined, parts: 
     failed,
     stopped,
     callsPerSecond: roundRate(perSecond(calls, workMsOf(parts))),
-    latencyMs: record.successes.latencies(),
+    latencyMs: record.latencies.latencies(),
     errors: record.errorCounts(),
     stream: stream && {
       firstMessageMs: stream.firstMessages.count === 0 ? undefined : stream.firstMessages.latencies(),
@@ -144,11 +146,6 @@ function workMsOf({ record, measurement }: ReportParts): number {
 
 function perSecond(count: number, durationMs: number): number {
   return durationMs === 0 ? 0 : (1_000 * count) / durationMs;
-}
-
-/** Three significant digits, or a whole number. */
-function roundRate(rate: number): number {
-  return rate < 100 ? Number(rate.toPrecision(3)) : Math.round(rate);
 }
 
 /** Shell scripts compare `throughput` as an integer. */

@@ -86,7 +86,7 @@ class LoadRun {
     let startMs = 0;
     for (const [index, phase] of this.plan.phases.entries()) {
       const schedule = new Schedule(startMs, phase);
-      const endMs = await this.follow(schedule);
+      const endMs = await this.follow(schedule, index === this.plan.phases.length - 1 ? HICCUP_MS : 0);
       const unsent = schedule.countOverdue(endMs);
       this.target.onPhaseEnd?.({ index, endMs, due: schedule.taken + unsent, unsent });
       startMs += phase.durationMs;
@@ -95,15 +95,24 @@ class LoadRun {
     return this.nowMs();
   }
 
-  /** Sends the calls of a phase, and resolves to the time at which it has ended. */
-  private async follow(schedule: Schedule): Promise<number> {
+  /**
+   * Sends the calls of a phase, and resolves to the time at which it has ended.
+   *
+   * @param catchUpMs for how long after its duration calls that are overdue may still get a slot
+   */
+  private async follow(schedule: Schedule, catchUpMs: number): Promise<number> {
     const { clock, signal } = this.target;
     const { graceMs = Number.POSITIVE_INFINITY } = this.plan;
     this.schedule = schedule;
+    let behindSinceMs: number | undefined;
     while (!signal.aborted) {
       const nowMs = this.nowMs();
       this.tick(schedule, nowMs);
-      if (nowMs >= schedule.endMs || (schedule.isComplete && this.inFlight === 0)) break;
+      if (schedule.isComplete && this.inFlight === 0) break;
+      if (nowMs >= schedule.endMs) {
+        if (schedule.countOverdue(nowMs) === 0 || nowMs >= (behindSinceMs ?? nowMs) + catchUpMs) break;
+        behindSinceMs ??= nowMs;
+      }
       // Without a duration, nothing else would end calls that hang.
       const isStuck = !Number.isFinite(schedule.endMs) && nowMs >= schedule.lastTakenMs + graceMs;
       if (isStuck) this.abandon('the latest iteration began');
@@ -111,7 +120,7 @@ class LoadRun {
       await clock.sleep(Math.min(Math.max(waitMs, TICK_MS_MIN), TICK_MS_MAX), signal);
     }
     this.schedule = undefined;
-    return Math.min(this.nowMs(), schedule.endMs);
+    return behindSinceMs === undefined ? Math.min(this.nowMs(), schedule.endMs) : this.nowMs();
   }
 
   private tick(schedule: Schedule, nowMs: number): void {
@@ -139,7 +148,7 @@ class LoadRun {
         const reply = call(nowMs - startMs);
         await (this.plan.graceMs === undefined ? reply : this.makeAbandonable(reply));
       } catch (error) {
-        onEnd({ dueMs, startMs, endMs: this.nowMs(), outcome: outcomeOf(error), error });
+        onEnd({ dueMs, startMs, endMs: this.nowMs(), outcome: outcomeOf(RpcError.from(error)), error });
         break;
       }
       nowMs = this.nowMs();
@@ -186,8 +195,7 @@ class LoadRun {
   }
 }
 
-function outcomeOf(error: unknown): CallOutcome {
-  const { code, reason } = RpcError.from(error);
+export function outcomeOf({ code, reason }: { readonly code: string; readonly reason: string }): CallOutcome {
   if (reason === 'OVERLOADED') return 'shed';
   return code === 'DEADLINE_EXCEEDED' ? 'timedOut' : 'failed';
 }
@@ -206,6 +214,8 @@ export const systemLoadClock: LoadClock = {
 
 /** How late a timer of an idle process can be. */
 export const TIMER_JITTER_MS = 2;
+/** How long a healthy process can be paused on a busy machine. */
+export const HICCUP_MS = 1_000;
 const TICK_MS_MIN = 1;
 /** Also the pause of a closed loop's caller whose calls fail immediately. */
 const TICK_MS_MAX = 10;

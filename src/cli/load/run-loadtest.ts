@@ -11,6 +11,7 @@ import { writeAtomically } from '../output/write-file.js';
 import { StopRequest } from '../serving/stop-request.js';
 import type { LoadFlags } from './load-flags.js';
 import { LoadTest, type TestResult } from './load-test.js';
+import { verdictText } from './report-text.js';
 import { systemLoadClock } from './run-load.js';
 import { TestPeriod } from './test-period.js';
 import { Timeline } from './timeline.js';
@@ -32,7 +33,7 @@ export async function runLoadtest(method: string, flags: LoadFlags): Promise<num
     const stop = new StopRequest();
     void stop.requested.then(() => interrupt.abort());
     try {
-      const test = new LoadTest({ name: flags.script ?? method, client, flags, period, workload });
+      const test = new LoadTest({ name: flags.script ?? method, workload, ...parts });
       return await publish(await (flags.sweep === undefined ? test.runConstant() : test.runSweep(flags.sweep)), flags);
     } finally {
       stop.release();
@@ -51,22 +52,24 @@ async function readInputs({ input, inputFile }: LoadFlags): Promise<unknown[] | 
 }
 
 /** Prints the result, writes its page, and returns the exit code. */
-async function publish({ report, text, warning, page, hasFailed }: TestResult, flags: LoadFlags): Promise<number> {
+async function publish({ report, text, page }: TestResult, flags: LoadFlags): Promise<number> {
+  const hasPassed = report.verdict === 'passed';
   if (!flags.json) print(text);
   else {
     printJson(report);
-    if (warning !== undefined) printError(warning);
+    if (!hasPassed) printError(verdictText(report));
   }
-  if (flags.report !== undefined && page !== undefined) {
+  if (flags.report !== undefined) {
     const origin = [
       ['cluster', flags.connect.join(', ')],
       ['ended', formatTime(Date.now())],
     ] as const;
-    const html = reportHtml({ ...page, summary: [...page.summary, ...origin] });
+    const contents = page();
+    const html = reportHtml({ ...contents, summary: [...contents.summary, ...origin] });
     await writeAtomically(flags.report, Buffer.from(html), 0o666);
     printError(`flotilla: wrote ${flags.report}`);
   }
-  return hasFailed ? EXIT_FAILED : EXIT_OK;
+  return hasPassed ? EXIT_OK : EXIT_FAILED;
 }
 
 function requireWritable(file: string): void {

@@ -1,22 +1,12 @@
 import { setMaxListeners } from 'node:events';
 import { onAbort } from '../../base/index.js';
 import { encodeMessage } from '../../rpc/index.js';
-import { isStopped, type Latencies, LatencyHistogram, type LoadRecord } from './record.js';
+import { isStopped, LatencyHistogram, type LoadRecord } from './record.js';
+import { HICCUP_MS } from './run-load.js';
 import type { TestPeriod } from './test-period.js';
 
-/** Messages in one direction. */
-class Flow {
-  messages = 0;
-  bytes = 0;
-
-  add(messages: number, bytes: number): void {
-    this.messages += messages;
-    this.bytes += bytes;
-  }
-}
-
 export type Direction = 'sent' | 'received';
-type Flows = Readonly<Record<Direction, Flow>>;
+type Flows = Readonly<Record<Direction, { messages: number; bytes: number }>>;
 
 /** The figures of all streams of one method. */
 export class StreamRecord {
@@ -30,28 +20,20 @@ export class StreamRecord {
   readonly ofSuccesses = newFlows();
   /** Streams that were stopped before their first reply. */
   silent = 0;
-  /** Streams that have outlasted the time that they were given to finish. */
-  overdue = 0;
-  /** Stopped streams that had been waiting for much longer than any gap between messages. */
-  stalled = 0;
-  /** The duration of the longest stream that its handler has ended without an error, even during the warm-up. */
-  longestMs: number | undefined;
+  /** The longest time for which a stopped stream had been waiting for a message. */
+  openWaitMs = 0;
+  /** Streams are taken to be endless until a handler has ended one without an error, even during the warm-up. */
+  isEndless = true;
   private readonly period: TestPeriod;
-  private readonly timeoutMs: number | undefined;
   private readonly stopping = new AbortController();
-  /** The histograms before the first stream was stopped. They are too slow to read for each of many streams. */
-  private beforeStop: { readonly first: Latencies; readonly gap: Latencies } | undefined;
 
-  /** @param timeoutMs that of each stream, if they have one */
-  constructor(period: TestPeriod, timeoutMs: number | undefined) {
+  constructor(period: TestPeriod) {
     this.period = period;
-    this.timeoutMs = timeoutMs;
     const { stopping } = this;
     setMaxListeners(0, stopping.signal);
-    // If no stream has ended yet, they are taken to be endless. Otherwise they get time to finish, or only the short
-    // ones would be measured.
+    // Finite streams get time to finish, or only the short ones would be measured.
     onAbort(period.ended, () => {
-      if (this.longestMs === undefined || period.interrupted.aborted) stopping.abort();
+      if (this.isEndless || period.interrupted.aborted) stopping.abort();
       else this.abortAfterGrace(stopping);
     });
     onAbort(period.interrupted, () => period.ended.aborted && stopping.abort());
@@ -62,17 +44,10 @@ export class StreamRecord {
     return (this.period.ended.aborted ? this.abortAfterGrace(new AbortController()) : this.stopping).signal;
   }
 
-  /** A stopped stream's wait for its next message would have lasted longer. It counts if it is long, so that a stall shows. */
-  addOpenWait(waitMs: number, isFirst: boolean): void {
-    this.beforeStop ??= { first: this.firstMessages.latencies(), gap: this.gaps.latencies() };
-    const { first, gap } = this.beforeStop;
-    if (waitMs > (isFirst ? first : gap).p50) (isFirst ? this.firstMessages : this.gaps).add(waitMs);
-    if (waitMs > graceMsFor(Math.max(first.max, gap.max))) this.stalled += 1;
-    if (isFirst) this.silent += 1;
-  }
-
+  /** The grace does not depend on the measured latencies, which would give a slower service more time. */
   private abortAfterGrace(controller: AbortController): AbortController {
-    setTimeout(() => controller.abort(), this.timeoutMs ?? graceMsFor(this.longestMs ?? 0)).unref();
+    const graceMs = this.isEndless ? HICCUP_MS : Math.max(GRACE_MS_MIN, this.period.nowMs());
+    void this.period.clock.sleep(graceMs).then(() => controller.abort());
     return controller;
   }
 }
@@ -88,6 +63,7 @@ export class MeasuredStream {
   private readonly startMs: number;
   private readonly own = newFlows();
   private lastMessageMs: number | undefined;
+  private lastGapMs = 0;
   /** Messages that existed before the call. They count when it ends, because only then are they known to be sent. */
   private listed: Iterable<unknown> = [];
 
@@ -114,7 +90,10 @@ export class MeasuredStream {
     if (lastMessageMs === undefined) {
       if (this.isMeasured) stream.firstMessages.add(nowMs - this.startMs);
       period.timeline?.at(nowMs).firstMessages.add(nowMs - this.startMs);
-    } else if (period.isMeasuring) stream.gaps.add(nowMs - lastMessageMs);
+    } else {
+      this.lastGapMs = nowMs - lastMessageMs;
+      if (period.isMeasuring) stream.gaps.add(this.lastGapMs);
+    }
     this.lastMessageMs = nowMs;
     if (period.timeline !== undefined) period.timeline.at(nowMs).messages += 1;
     this.count('received', message);
@@ -124,40 +103,49 @@ export class MeasuredStream {
   succeed(isWhole = true): void {
     const { stream, own } = this;
     const latencyMs = this.period.nowMs() - this.startMs;
-    if (isWhole) stream.longestMs = Math.max(stream.longestMs ?? 0, latencyMs);
+    if (isWhole) stream.isEndless = false;
     for (const message of this.listed) this.send(message);
     if (!this.isMeasured) return;
     this.record.success(latencyMs);
-    stream.ofSuccesses.sent.add(own.sent.messages, own.sent.bytes);
-    stream.ofSuccesses.received.add(own.received.messages, own.received.bytes);
+    addTo(stream.ofSuccesses.sent, own.sent);
+    addTo(stream.ofSuccesses.received, own.received);
   }
 
-  fail(error: unknown): void {
+  /** @param hasReplies false for an upload, which waits for no message */
+  fail(error: unknown, hasReplies = true): void {
     const { period, stream, lastMessageMs } = this;
     if (!period.isMeasuring) return;
-    this.record.failure(error);
-    if (!isStopped(error, period.ended)) return;
-    stream.addOpenWait(period.nowMs() - (lastMessageMs ?? this.startMs), lastMessageMs === undefined);
-    if (this.stopped.aborted && stream.longestMs !== undefined) stream.overdue += 1;
+    const [nowMs, wasStopped] = [period.nowMs(), isStopped(error, period.ended)];
+    if (wasStopped && stream.isEndless) {
+      period.hasStoppedFeeds = true;
+      this.record.stopped += 1;
+    } else this.record.failure(error, nowMs - this.startMs);
+    if (!hasReplies) return;
+    // The wait for the next message would have lasted longer. It counts unless it is short, so that a stall shows.
+    const waitMs = nowMs - (lastMessageMs ?? this.startMs);
+    const waits = lastMessageMs === undefined ? stream.firstMessages : stream.gaps;
+    if (waitMs >= this.lastGapMs) waits.addFailure(waitMs, error);
+    if (wasStopped) stream.openWaitMs = Math.max(stream.openWaitMs, waitMs);
+    if (wasStopped && lastMessageMs === undefined) stream.silent += 1;
   }
 
   private count(direction: Direction, message: unknown): void {
     const { period, stream } = this;
     if (!period.isMeasuring) return;
-    const bytes = sizeOf(message);
-    this.own[direction].add(1, bytes);
-    stream.total[direction].add(1, bytes);
-    if (!period.ended.aborted) stream.duringLoad[direction].add(1, bytes);
+    const one = { messages: 1, bytes: sizeOf(message) };
+    addTo(this.own[direction], one);
+    addTo(stream.total[direction], one);
+    if (!period.ended.aborted) addTo(stream.duringLoad[direction], one);
   }
 }
 
-/** How long a call without a timeout is expected to take at most, given the longest that has succeeded. */
-export function graceMsFor(longestMs: number): number {
-  return Math.max(GRACE_MS_MIN, 2 * longestMs);
+function newFlows(): Flows {
+  return { sent: { messages: 0, bytes: 0 }, received: { messages: 0, bytes: 0 } };
 }
 
-function newFlows(): Flows {
-  return { sent: new Flow(), received: new Flow() };
+function addTo(flow: Flows[Direction], more: Flows[Direction]): void {
+  flow.messages += more.messages;
+  flow.bytes += more.bytes;
 }
 
 /** The length of binary data or of text in UTF-8. Other values count as MessagePack. */
@@ -167,4 +155,4 @@ function sizeOf(message: unknown): number {
   return end - start;
 }
 
-const GRACE_MS_MIN = 1_000;
+const GRACE_MS_MIN = 30_000;

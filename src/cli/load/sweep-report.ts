@@ -3,12 +3,13 @@ import { formatCount, formatPairs } from '../output/format.js';
 import { formatRate, milliseconds } from './figures.js';
 import type { ErrorCount } from './record.js';
 import type { LoadReport } from './report.js';
-import { errorsTable, eventsTable, type Pair, tableOf, tableText } from './report-text.js';
+import { clusterTables, type Pair, tableOf, tableText, verdictText } from './report-text.js';
+import { outcomeOf } from './run-load.js';
 import { isBaseline, type SweepResult, type SweepStep } from './sweep.js';
-import { unhandledProblem } from './verdict.js';
+import { judge, unhandledProblem, type Verdict } from './verdict.js';
 
 /** The result of `--sweep`. `--json` prints it as it is. */
-export interface SweepReport extends SweepResult, Pick<LoadReport, 'method' | 'workers' | 'workerEvents'> {
+export interface SweepReport extends SweepResult, Verdict, Pick<LoadReport, 'method' | 'workers' | 'workerEvents'> {
   readonly timeoutMs: number;
   /** Of each step's measurement. */
   readonly durationMs: number;
@@ -18,12 +19,10 @@ export interface SweepReport extends SweepResult, Pick<LoadReport, 'method' | 'w
 
 /** The report as readable text. */
 export function formatSweep(report: SweepReport): string {
-  const { steps, errors, workerEvents } = report;
-  const notes = [...problemsOf(report), ...sweepNotes(steps)].join('\n');
-  if (steps.length === 0) return notes;
-  const tables = [eventsTable(workerEvents), errorsTable(errors)].filter(({ rows }) => rows.length > 0);
+  const { steps } = report;
+  if (steps.length === 0) return verdictText(report);
   const blocks = [formatPairs(sweepSummary(report)), tableText(stepsTable(steps)), chartText(report)];
-  return [...blocks, ...tables.map(tableText), notes].join('\n\n').trimEnd();
+  return [...blocks, ...clusterTables(report).map(tableText), verdictText(report)].join('\n\n');
 }
 
 export function sweepSummary({ method, timeoutMs, capacity }: SweepReport): Pair[] {
@@ -32,14 +31,9 @@ export function sweepSummary({ method, timeoutMs, capacity }: SweepReport): Pair
   return pairs;
 }
 
-export function sweepNotes(steps: readonly SweepStep[]): string[] {
-  if (steps.length === 0) return ['The sweep was stopped before its first step ended.'];
-  if (steps.every(({ perSecond }) => perSecond.unsent === 0)) return [];
-  return ['Unsent calls did not reach the service: raise --concurrency, or run several load generators.'];
-}
-
-/** The reasons why a sweep has failed. Shed and timed-out calls are expected after the first step. */
-export function problemsOf({ steps, unhandled = [] }: Pick<SweepReport, 'steps' | 'unhandled'>): string[] {
+/** Shed and timed-out calls are expected after the first step. */
+export function sweepVerdict(result: SweepResult, unhandled: readonly ErrorCount[], wasInterrupted: boolean): Verdict {
+  const { steps, errors } = result;
   const problems = unhandled.map(unhandledProblem);
   const [first] = steps;
   if (first !== undefined && !isBaseline(first)) {
@@ -49,10 +43,14 @@ export function problemsOf({ steps, unhandled = [] }: Pick<SweepReport, 'steps' 
   if (collapsed !== undefined) {
     problems.push(`The service did not recover from ${loadText(collapsed)} in time, which may affect any later step.`);
   }
-  if (steps.some(({ perSecond }) => perSecond.failed > 0)) {
+  if (errors.some((error) => outcomeOf(error) === 'failed')) {
     problems.push('Calls failed with errors other than OVERLOADED and timeouts.');
   }
-  return problems;
+  const omissions = wasInterrupted ? [`The sweep was stopped before step ${steps.length + 1} ended.`] : [];
+  if (steps.some(({ perSecond }) => perSecond.unsent > 0)) {
+    omissions.push('Unsent calls did not reach the service: raise --concurrency, or run several load generators.');
+  }
+  return { ...judge(problems, omissions), notes: [] };
 }
 
 export function stepsTable(steps: readonly SweepStep[]): ReportTable {

@@ -101,7 +101,7 @@ async function measureCapacity(plan: SweepPlan, target: SweepTarget): Promise<nu
       throw new CommandFailure(`cannot measure the capacity, because no call succeeded: ${cause}`);
     }
     // Twice as many callers would miss the timeout, and leave a backlog for the first step.
-    if (flatProbes > 0 && 2 * record.successes.percentileMs(50) > plan.timeoutMs) break;
+    if (flatProbes > 0 && 2 * record.latencies.percentileMs(50) > plan.timeoutMs) break;
   }
   return capacity;
 }

@@ -1,16 +1,20 @@
 import { setMaxListeners } from 'node:events';
-import type { LoadClock } from './run-load.js';
+import { HICCUP_MS, type LoadClock } from './run-load.js';
 import type { Timeline } from './timeline.js';
 
 /** The stage that a test has reached, for the parts that measure within a call of the load generator. */
 export class TestPeriod {
   /** False during the warm-up. */
   isMeasuring: boolean;
+  /** Whether an endless stream has been stopped. The calls that read such feeds have no latency. */
+  hasStoppedFeeds = false;
+  /** A call that is stopped after more than this has hung. A limit that followed the latencies would favour a slower service. */
+  hangMs = Number.POSITIVE_INFINITY;
   /** Aborted by Ctrl-C. */
   readonly interrupted: AbortSignal;
   /** Only if a report needs it. */
   readonly timeline: Timeline | undefined;
-  private readonly clock: LoadClock;
+  readonly clock: LoadClock;
   private readonly ending = new AbortController();
   private originMs = 0;
 
@@ -33,6 +37,7 @@ export class TestPeriod {
   }
 
   end(): void {
+    if (!this.interrupted.aborted) this.hangMs = Math.max(HICCUP_MS, this.nowMs() / 2);
     this.ending.abort();
   }
 

@@ -25,10 +25,6 @@ export function thresholdList(text: string, earlier: readonly Threshold[] = []):
   return [...earlier, ...text.split(',').map((each) => parseThreshold(each.trim()))];
 }
 
-export function isMet({ operator, limit }: Threshold, value: number): boolean {
-  return OPERATORS[operator](value, limit);
-}
-
 /**
  * Rejects a threshold that a test of this kind cannot measure. It would otherwise fail only after the test.
  *
@@ -72,7 +68,8 @@ function metricOf(name: string, isPercent: boolean): Metric | undefined {
   // `p999` is the name of p99.9 in the JSON report.
   const named = { mean: 'mean', max: 100, p999: 99.9 } as const;
   const percentile = named[figure as keyof typeof named] ?? Number(figure?.slice(1));
-  if (percentile !== 'mean' && !(percentile > 0 && percentile <= 100)) return undefined;
+  // `p0.99` would be the latency of the fastest 1 %, but is meant as p99.
+  if (percentile !== 'mean' && !(percentile >= 1 && percentile <= 100)) return undefined;
   return { type: 'latency', of: of as 'call' | 'first' | 'gap', percentile };
 }
 
@@ -80,7 +77,7 @@ function withoutUnit(value: string, metric: Metric | undefined): string {
   return value.replace(metric !== undefined && 'isPercent' in metric ? /\s*%$/ : /\/s$/, '');
 }
 
-const OPERATORS = {
+export const OPERATORS = {
   '<': (value: number, limit: number) => value < limit,
   '<=': (value: number, limit: number) => value <= limit,
   '>': (value: number, limit: number) => value > limit,

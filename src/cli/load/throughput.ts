@@ -1,4 +1,4 @@
-import type { RunCall } from './run-load.js';
+import { HICCUP_MS, type RunCall, TIMER_JITTER_MS } from './run-load.js';
 
 /**
  * Measures the successful calls per second. Dividing all of them by the length of the load would credit an overloaded
@@ -18,6 +18,11 @@ export class Throughput {
   private lastSuccessMs = 0;
   /** The start of the period. It precedes the end of the warm-up by as much as the work of its first reply does. */
   private fromMs = 0;
+  /** Successes that were due after the warm-up. */
+  private dueSuccesses = 0;
+  private lagSumMs = 0;
+  /** The last time during an open loop at which the replies lagged behind the schedule no more than on average. */
+  private keptUpMs = Number.NEGATIVE_INFINITY;
 
   /** @param ratePerSecond that of an open loop */
   constructor(warmupMs: number, ratePerSecond: number | undefined) {
@@ -29,7 +34,13 @@ export class Throughput {
   add(call: RunCall): void {
     const { startMs, endMs, outcome } = call;
     this.ended += 1;
+    if (this.ratePerSecond !== undefined && this.loadMs === undefined) {
+      const lagMs = endMs - (1_000 * this.ended) / this.ratePerSecond;
+      this.lagSumMs += lagMs;
+      if (lagMs <= this.lagSumMs / this.ended + TIMER_JITTER_MS) this.keptUpMs = endMs;
+    }
     if (outcome !== 'successful') return;
+    if (call.dueMs >= this.warmupMs) this.dueSuccesses += 1;
     this.firstSuccess ??= call;
     if (endMs >= this.warmupMs) {
       if (this.successes === 0) this.fromMs = Math.min(this.warmupMs, Math.max(this.lastSuccessMs, startMs));
@@ -47,9 +58,16 @@ export class Throughput {
   }
 
   private update(loadMs: number): void {
-    const periodMs = Math.max(loadMs, this.lastSuccessMs - this.fromMs - this.rampMs(loadMs), Number.MIN_VALUE);
+    // The last replies always arrive after the load. They do not lengthen the period unless a backlog was growing.
+    const hasKeptUp = this.keptUpMs >= Math.max(this.warmupMs + loadMs / 2, this.lastSuccessMs - HICCUP_MS);
+    if (hasKeptUp) this.raise(this.dueSuccesses, loadMs);
+    this.raise(this.successes, Math.max(loadMs, this.lastSuccessMs - this.fromMs - this.rampMs(loadMs)));
+  }
+
+  private raise(successes: number, periodMs: number): void {
+    const average = (1_000 * successes) / Math.max(periodMs, Number.MIN_VALUE);
     // The backlog of a warm-up could lift an open loop above its rate.
-    const perSecond = Math.min((1_000 * this.successes) / periodMs, this.ratePerSecond ?? Number.POSITIVE_INFINITY);
+    const perSecond = Math.min(average, this.ratePerSecond ?? Number.POSITIVE_INFINITY);
     if (perSecond <= this.perSecond && this.periodMs > 0) return;
     this.perSecond = perSecond;
     this.periodMs = periodMs;

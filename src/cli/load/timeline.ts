@@ -3,8 +3,10 @@ import { addTo } from './worker-log.js';
 
 /** What has happened in one interval of a test. */
 export class Interval {
-  readonly successes = new LatencyHistogram(2);
+  /** Of successful and failed calls. */
+  readonly latencies = new LatencyHistogram(2);
   readonly firstMessages = new LatencyHistogram(2);
+  successes = 0;
   failed = 0;
   /** Received in streams. */
   messages = 0;
@@ -16,8 +18,9 @@ export class Interval {
   }
 
   merge(other: Interval): void {
-    this.successes.merge(other.successes);
+    this.latencies.merge(other.latencies);
     this.firstMessages.merge(other.firstMessages);
+    this.successes += other.successes;
     this.failed += other.failed;
     this.messages += other.messages;
     this.addWorkers(other.workers);
@@ -44,7 +47,7 @@ export class Timeline {
     this.at(elapsedMs);
     const total = (count: (interval: Interval) => number): number =>
       this.intervals.reduce((sum, each) => sum + count(each), 0);
-    const events = total(({ successes }) => successes.count) || total(({ messages, failed }) => messages + failed);
+    const events = total(({ successes }) => successes) || total(({ messages, failed }) => messages + failed);
     while (this.intervals.length >= 2 * INTERVALS_MIN && events < EVENTS_MIN * this.intervals.length) this.mergePairs();
     // The rate of a short last interval would be noise.
     const isShort = elapsedMs % this.intervalMs < this.intervalMs / 2;

@@ -1,32 +1,36 @@
 import { formatCount } from '../output/format.js';
-import { formatRate, milliseconds, percent, seconds } from './figures.js';
+import { formatRate, milliseconds, percent, roundRate, seconds } from './figures.js';
 import type { ErrorCount, LatencyHistogram } from './record.js';
-import type { CallFigures, LoadReport, MethodFigures, ReportParts } from './report.js';
-import { graceMsFor } from './stream-record.js';
-import { isMet, type Threshold } from './thresholds.js';
+import type { CallFigures, LoadReport, ReportParts } from './report.js';
+import { HICCUP_MS } from './run-load.js';
+import { OPERATORS, type Threshold } from './thresholds.js';
 
 /** Whether a test has passed. `--json` prints it with the report. */
 export interface Verdict {
-  /** `incomplete`: nothing has failed, but calls were not sent or did not finish. Only `failed` sets the exit code. */
+  /** `incomplete`: nothing has failed, but calls were not sent or did not finish. Only `passed` exits with 0. */
   readonly verdict: 'passed' | 'incomplete' | 'failed';
   /** Why the test has not passed. */
   readonly problems: readonly string[];
   /** What a reader must know to interpret the figures. */
   readonly notes: readonly string[];
+}
+
+/** The result of a test with a constant load. */
+export interface JudgedReport extends LoadReport, Verdict {
   readonly thresholds: readonly ThresholdResult[];
 }
 
 export interface ThresholdResult {
   readonly threshold: string;
   readonly passed: boolean;
-  /** In the unit of the limit; `null` if nothing was measured, which fails the threshold. */
+  /** In the unit of the limit; `null` if too little was measured, which fails the threshold. */
   readonly value: number | null;
   /** The value with its unit. */
   readonly measured: string;
 }
 
 /** A threshold on errors or unsent calls replaces the default, which allows none. With thresholds, an incomplete test fails. */
-export function verdictOf(report: LoadReport, parts: ReportParts, limits: readonly Threshold[]): Verdict {
+export function verdictOf(report: LoadReport, parts: ReportParts, limits: readonly Threshold[]): JudgedReport {
   const thresholds = limits.map((threshold) => check(threshold, report, parts));
   const isLimited = (type: string): boolean => limits.some(({ method, metric }) => !method && metric.type === type);
   const { failed, unsent } = report;
@@ -39,22 +43,19 @@ export function verdictOf(report: LoadReport, parts: ReportParts, limits: readon
   ];
   if (failed > 0 && !isLimited('errors')) {
     failures.push(`${formatCount(failed)} of ${formatCount(sent)} ${unit} failed (${percent(failed / sent)}).`);
-  } else if (!hasResults(report) && !parts.wasInterrupted) {
+  } else if (!hasResults(report) && !parts.period.interrupted.aborted) {
     failures.push(`Nothing was measured, because no ${unit} succeeded in time.`);
   }
-  const omissions = [...(unsent > 0 && !isLimited('unsent') ? [unsentProblem(report)] : []), ...cutsOf(report, parts)];
-  const isIncomplete = omissions.length > 0;
-  return {
-    verdict: verdictWord(failures.length > 0 || (isIncomplete && limits.length > 0), isIncomplete),
-    problems: [...failures, ...omissions],
-    notes: notesOf(report, parts),
-    thresholds,
-  };
+  const omissions = cutsOf(report, parts, limits);
+  if (unsent > 0 && !isLimited('unsent')) omissions.unshift(unsentProblem(report));
+  const verdict = limits.length > 0 ? judge([...failures, ...omissions], []) : judge(failures, omissions);
+  return { ...report, ...verdict, notes: notesOf(report, parts), thresholds };
 }
 
-export function verdictWord(hasFailed: boolean, isIncomplete: boolean): Verdict['verdict'] {
-  if (hasFailed) return 'failed';
-  return isIncomplete ? 'incomplete' : 'passed';
+export function judge(failures: readonly string[], omissions: readonly string[]): Omit<Verdict, 'notes'> {
+  const problems = [...failures, ...omissions];
+  if (failures.length > 0) return { verdict: 'failed', problems };
+  return { verdict: omissions.length > 0 ? 'incomplete' : 'passed', problems };
 }
 
 export function unhandledProblem({ count, message }: ErrorCount): string {
@@ -76,25 +77,22 @@ function hasResults(report: LoadReport): boolean {
 }
 
 /** The ways in which the test has ended before all its calls had. */
-function cutsOf(report: LoadReport, { plan, record, methods, wasInterrupted }: ReportParts): string[] {
-  if (wasInterrupted) return [`The test was interrupted after ${seconds(report.durationMs)}.`];
+function cutsOf(report: LoadReport, parts: ReportParts, limits: readonly Threshold[]): string[] {
+  const { plan, methods, period } = parts;
+  if (period.interrupted.aborted) return [`The test was interrupted after ${seconds(report.durationMs)}.`];
   const cuts: string[] = [];
-  // Without such an event, a feed that is silent may have nothing to send.
   const hasLostWorker = report.workerEvents.some(({ event }) => event === 'left' || event === 'stopped responding');
-  for (const [method, { stream }] of methods) {
-    if (stream?.overdue) {
+  const silenceMsMax = hasLostWorker ? HICCUP_MS : period.hangMs;
+  for (const [name, { record, stream }] of methods) {
+    const mayPause = limits.some(({ method = parts.method, metric }) => method === name && isLongestGap(metric));
+    // In an iteration that is meant to end, a call that has hung has already failed the iteration.
+    if (parts.record.mayBeEndless && record.stoppedAfterMs > period.hangMs) {
+      cuts.push(`${formatCount(record.stopped)} calls of ${name} did not finish in ${seconds(record.stoppedAfterMs)}.`);
+    } else if (stream?.isEndless && !mayPause && stream.openWaitMs > silenceMsMax) {
       cuts.push(
-        `${formatCount(stream.overdue)} streams of ${method} did not finish in time, although others did, and are missing from the latencies. --timeout sets how long a stream may take.`,
+        `A stream of ${name} had sent nothing for ${seconds(stream.openWaitMs)} at the end. If it is a feed that may pause, set a threshold on gap.max.`,
       );
-    } else if (stream?.stalled && hasLostWorker) {
-      cuts.push(`A worker was lost, and ${formatCount(stream.stalled)} streams of ${method} were stalled at the end.`);
     }
-  }
-  const hasOutlier = report.calls > 0 && record.stoppedAfterMs > graceMsFor(report.latencyMs.max);
-  if (hasOutlier && !methodsOf(report).some(({ stream, stopped }) => stream !== undefined && stopped > 0)) {
-    cuts.push(
-      `An iteration was stopped after ${seconds(record.stoppedAfterMs)}, much later than any other ended, and is missing from the latencies. Pass the signal only to work that has no end.`,
-    );
   }
   const started = sentOf(report) + report.unsent;
   if (started < (plan.calls ?? 0)) {
@@ -103,18 +101,14 @@ function cutsOf(report: LoadReport, { plan, record, methods, wasInterrupted }: R
   return cuts;
 }
 
-function methodsOf(report: LoadReport): readonly MethodFigures[] {
-  return report.methods ?? [report];
-}
-
-function isEndless({ stream, stopped, calls }: CallFigures): boolean {
-  return stream !== undefined && stopped > 0 && calls === 0;
+function isLongestGap(metric: Threshold['metric']): boolean {
+  return metric.type === 'latency' && metric.of === 'gap' && metric.percentile === 100;
 }
 
 function unsentProblem(report: LoadReport): string {
   const { unsent, concurrency } = report;
   const due = sentOf(report) + unsent;
-  return `${formatCount(unsent)} of ${formatCount(due)} ${unitOf(report)} (${percent(unsent / due)}) were never sent, because ${formatCount(concurrency)} were in flight. The service or the load generator cannot sustain this rate, or --concurrency is too low.`;
+  return `${formatCount(unsent)} of ${formatCount(due)} ${unitOf(report)} (${percent(unsent / due)}) were never sent, because ${formatCount(concurrency)} were in flight. The service or the load generator cannot sustain this rate, or --concurrency is too low. A threshold such as 'unsent<1%' allows some.`;
 }
 
 function notesOf(report: LoadReport, { plan, methods }: ReportParts): string[] {
@@ -125,8 +119,9 @@ function notesOf(report: LoadReport, { plan, methods }: ReportParts): string[] {
       'The test did not reach a steady state. Either the service is overloaded, or the throughput is too low because the test is short for this latency: then add a --warmup as long as the slowest reply, and measure for longer.',
     );
   }
-  for (const { method, stopped, stream } of methodsOf(report).filter(isEndless)) {
-    const silent = stream?.silent ? `, ${formatCount(stream.silent)} of them before their first message` : '';
+  for (const { method, calls, stopped, stream } of report.methods ?? [report]) {
+    if (stream === undefined || stopped === 0 || calls > 0) continue;
+    const silent = stream.silent ? `, ${formatCount(stream.silent)} of them before their first message` : '';
     notes.push(
       `The end of the test stopped ${formatCount(stopped)} streams of ${method}${silent}. If they are not endless, raise --duration.`,
     );
@@ -147,31 +142,41 @@ function steadyRateOf(report: LoadReport): number {
 }
 
 function check(threshold: Threshold, report: LoadReport, parts: ReportParts): ThresholdResult {
-  const { text, method } = threshold;
+  const { text, method, operator, limit } = threshold;
   const figures = method === undefined ? report : report.methods?.find((each) => each.method === method);
-  const result = figures && measure(threshold, figures, parts);
-  if (result !== undefined) return { threshold: text, passed: isMet(threshold, result.value), ...result };
   const rows = report.methods?.map((each) => each.method).join(', ') || 'none';
-  const when = report.warmupMs ? ' after the warm-up' : '';
-  const measured =
-    figures === undefined ? `the report has no such row (it has: ${rows})` : `nothing was measured${when}`;
-  return { threshold: text, passed: false, value: null, measured };
+  const result =
+    figures === undefined
+      ? `the report has no such row (it has: ${rows})`
+      : (measure(threshold, figures, parts) ?? `nothing was measured${report.warmupMs ? ' after the warm-up' : ''}`);
+  if (typeof result === 'string') return { threshold: text, passed: false, value: null, measured: result };
+  const { value, measured, round = (exact) => exact } = result;
+  return { threshold: text, passed: OPERATORS[operator](round(value), round(limit)), value, measured };
 }
 
-function measure(threshold: Threshold, figures: CallFigures, parts: ReportParts) {
-  const { metric } = threshold;
+interface Figure {
+  readonly value: number;
+  readonly measured: string;
+  /** Rounds to the precision of the figure, so that the figure can equal its limit. */
+  readonly round?: (exact: number) => number;
+}
+
+/** Returns a string if the figure is unknown for that reason, and `undefined` if it has no sample. */
+function measure({ method, metric }: Threshold, figures: CallFigures, parts: ReportParts): Figure | string | undefined {
   const { failed, stream } = figures;
+  const unsent = method === undefined ? parts.measurement.unsent : 0;
   switch (metric.type) {
     case 'latency': {
-      const histogram = histogramOf(threshold.method, metric.of, parts);
-      if (histogram === undefined || histogram.count === 0) return undefined;
-      const value = metric.percentile === 'mean' ? histogram.meanMs : histogram.percentileMs(metric.percentile);
-      return { value, measured: milliseconds(value) };
+      const own = parts.methods.get(method ?? parts.method);
+      if (metric.of === 'gap') return latencyOf(own?.stream?.gaps, metric.percentile, 0);
+      if (metric.of === 'first') return latencyOf(own?.stream?.firstMessages, metric.percentile, unsent);
+      const record = method === undefined ? parts.record : own?.record;
+      return figures.calls === 0 ? undefined : latencyOf(record?.latencies, metric.percentile, unsent);
     }
     case 'errors':
       return countOf(failed, sentOf(figures), metric.isPercent);
     case 'unsent':
-      return countOf(parts.measurement.unsent, sentOf(figures) + parts.measurement.unsent, metric.isPercent);
+      return countOf(unsent, sentOf(figures) + unsent, metric.isPercent);
     case 'rate':
       return rateOf(figures.callsPerSecond);
     case 'messages':
@@ -179,20 +184,27 @@ function measure(threshold: Threshold, figures: CallFigures, parts: ReportParts)
   }
 }
 
-function histogramOf(method: string | undefined, of: string, parts: ReportParts): LatencyHistogram | undefined {
-  const own = parts.methods.get(method ?? parts.method);
-  if (of === 'call') return (method === undefined ? parts : own)?.record.successes;
-  return of === 'first' ? own?.stream?.firstMessages : own?.stream?.gaps;
+/** Calls that timed out or were never sent are slower than any limit. The mean takes a timeout as the time waited. */
+function latencyOf(histogram: LatencyHistogram | undefined, percentile: number | 'mean', unsent: number) {
+  if (!histogram?.count) return undefined;
+  const due = histogram.count + unsent;
+  const unanswered = unsent + (percentile === 'mean' ? 0 : histogram.timedOut);
+  if ((100 * (due - unanswered)) / due < (percentile === 'mean' ? 100 : percentile)) {
+    return `${formatCount(unanswered)} of ${formatCount(due)} got no reply`;
+  }
+  const value = percentile === 'mean' ? histogram.meanMs : histogram.percentileMs(percentile * (due / histogram.count));
+  return { value, measured: milliseconds(value), round: (exact: number) => histogram.round(exact) };
 }
 
-function countOf(count: number, total: number, isPercent: boolean) {
+function countOf(count: number, total: number, isPercent: boolean): Figure | undefined {
   if (total === 0) return undefined;
-  const share = count / total;
-  return isPercent ? { value: 100 * share, measured: percent(share) } : { value: count, measured: formatCount(count) };
+  if (!isPercent) return { value: count, measured: formatCount(count) };
+  // Multiplying the share instead would make 7 of 100 calls 7.000000000000001 %.
+  return { value: (100 * count) / total, measured: percent(count / total) };
 }
 
-function rateOf(value: number) {
-  return { value, measured: `${formatRate(value)}/s` };
+function rateOf(value: number): Figure {
+  return { value, measured: `${formatRate(value)}/s`, round: roundRate };
 }
 
 const STEADY_SHARE = 0.9;

@@ -1,6 +1,5 @@
 import { expect } from 'chai';
-import type { LoadReport } from '../../../src/cli/load/report.js';
-import type { Verdict } from '../../../src/cli/load/verdict.js';
+import type { JudgedReport } from '../../../src/cli/load/verdict.js';
 import { PUBLIC_API, Sandbox } from './flotilla.js';
 import { LOAD_SERVICE } from './loadtest-service.js';
 
@@ -17,7 +16,7 @@ describe('flotilla loadtest', () => {
     await sandbox.clean();
   });
 
-  async function test(args: string, expectedCode = 0): Promise<LoadReport & Verdict> {
+  async function test(args: string, expectedCode = 0): Promise<JudgedReport> {
     const { code, stdout, stderr } = await sandbox.run(['loadtest', ...args.split(' '), '--json']);
     expect(code, stdout + stderr).to.equal(expectedCode);
     return JSON.parse(stdout);
@@ -85,19 +84,19 @@ describe('flotilla loadtest', () => {
     await feeds.sees(/messages\/s/, 'stderr');
     const { code, stdout } = await feeds.signal('SIGINT');
     expect(JSON.parse(stdout)).to.include({ calls: 0, failed: 0, stopped: 3, verdict: 'incomplete' });
-    expect(code).to.equal(0);
+    expect(code).to.equal(1);
     const quiet = await test('app.quiet --concurrency 2 --duration 0.1', 1);
     expect([quiet.stopped, quiet.stream?.silent, quiet.verdict]).to.deep.equal([2, 2, 'failed']);
     expect((await test('app.quiet --calls 1 --timeout 50', 1)).errors[0]).to.include({ reason: 'DEADLINE' });
   });
 
-  it('warns of unsent calls on both outputs, and fails for them with a threshold', async () => {
-    sandbox.file('nap.jsonl', '1500');
+  it('exits with 1 for unsent calls unless a threshold allows them, and reports them on both outputs', async () => {
+    sandbox.file('nap.jsonl', '3000');
     const args = 'app.nap --input-file nap.jsonl --rate 100 --duration 0.2 --concurrency 1';
     const { code, stdout, stderr } = await sandbox.run(['loadtest', ...args.split(' '), '--json']);
-    expect([code, JSON.parse(stdout).verdict]).to.deep.equal([0, 'incomplete']);
+    expect([code, JSON.parse(stdout).verdict]).to.deep.equal([1, 'incomplete']);
     expect(stderr).to.include('INCOMPLETE: 19 of 20 calls (95 %) were never sent');
-    expect((await test(`${args} --threshold unsent=0`, 1)).thresholds[0]).to.include({ passed: false, value: 19 });
+    expect((await test(`${args} --threshold unsent<=95%`)).thresholds[0]).to.include({ passed: true, value: 95 });
   });
 
   it('reports the iterations of a script, its errors, and each method that it calls', async () => {
@@ -171,10 +170,8 @@ describe('flotilla loadtest', () => {
     expect(report).to.include({ calls: 1, stopped: 1, verdict: 'passed' });
   });
 
-  it('does not pass if a stream hangs although others finish', async () => {
-    sandbox.file('wedge.jsonl', 'false\ntrue\n');
-    const report = await test('app.wedge --input-file wedge.jsonl --concurrency 2 --duration 2');
-    expect(report.verdict).to.equal('incomplete');
-    expect(report.problems.join()).to.include('2 streams of app.wedge did not finish');
+  it('does not pass if all streams hang after their first message', async () => {
+    const report = await test('app.wedge --input true --concurrency 2 --duration 3', 1);
+    expect(report.problems.join()).to.include('A stream of app.wedge had sent nothing');
   });
 });

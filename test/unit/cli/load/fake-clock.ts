@@ -1,3 +1,4 @@
+import { offAbort, onAbort } from '../../../../src/base/index.js';
 import type { LoadClock } from '../../../../src/cli/load/run-load.js';
 
 /** Virtual time: `run` advances it from one wake-up to the next until `work` has settled. */
@@ -12,8 +13,13 @@ export class FakeLoadClock implements LoadClock {
 
   sleep(durationMs: number, signal?: AbortSignal): Promise<void> {
     if (signal?.aborted === true) return Promise.resolve();
-    return new Promise((wake) => {
+    return new Promise((resolve) => {
       const atMs = this.now + durationMs;
+      const wake = (): void => {
+        offAbort(signal, wake);
+        resolve();
+      };
+      onAbort(signal, wake);
       this.sleepers.splice(this.sleepers.findLastIndex((other) => other.atMs > atMs) + 1, 0, { atMs, wake });
     });
   }

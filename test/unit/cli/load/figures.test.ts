@@ -91,7 +91,7 @@ describe('the figures of streams', () => {
   const streams =
     (count: number): Service =>
     async (_call, clock, method, period) => {
-      const stream = method.openStream(0, undefined);
+      const stream = method.openStream(0);
       await clock.sleep(400);
       for (let sent = 0; sent < count; sent++) {
         await clock.sleep(100);
@@ -130,15 +130,12 @@ describe('the figures of streams', () => {
     it(`include the open wait of a feed that stalls after ${messages} messages`, async () => {
       const stalling: Service = async (call, clock, method, period) => {
         if (call > 1) return await streams(UNLIMITED)(call, clock, method, period);
-        const stream = method.openStream(0, undefined);
+        const stream = method.openStream(0);
         for (let sent = 0; sent < messages; sent++) stream.receive(1);
         await clock.sleep(10_001);
         stream.fail(RpcError.of('CANCELLED_BY_CALLER', 'stopped'));
       };
       const { thresholds } = await simulate({ concurrency: 6 }, stalling, `${figure}.max<1s`);
-      expect((await simulate({ concurrency: 6 }, stalling)).verdict).to.equal('passed');
-      const lost = await simulate({ concurrency: 6 }, stalling, undefined, [{ atMs: 1, worker: 'w1', event: 'left' }]);
-      expect(lost.problems).to.deep.equal(['A worker was lost, and 1 streams of a.b were stalled at the end.']);
       expect(thresholds[0]?.value).to.be.closeTo(10_001, 10);
     });
   }

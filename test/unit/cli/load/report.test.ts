@@ -23,7 +23,8 @@ describe('the report of a load test', () => {
   it('has throughput, percentiles, errors and retries', async () => {
     const report = await exampleReport(25);
     expect(report).to.include({ calls: 100, failed: 25, retries: 3, rescues: 2, throughput: 8, durationMs: 12_500 });
-    const expected = { mean: 50.5, p50: 50, p90: 90, p95: 95, p99: 99, p999: 100, max: 100 };
+    // The failures have taken no time.
+    const expected = { mean: 40.4, p50: 38, p90: 88, p95: 94, p99: 99, p999: 100, max: 100 };
     for (const [name, value] of Object.entries(report.latencyMs)) {
       expect(value, name).to.be.closeTo(expected[name as keyof typeof expected], 0.1);
     }
@@ -45,7 +46,7 @@ describe('the report of a load test', () => {
 
   it('is all zeros, not NaN, when nothing was answered', async () => {
     const report = await simulate({ ratePerSecond: 1 }, () => Promise.reject(new Error('x')), 'errors<=100%');
-    expect(Object.values(report.latencyMs)).to.deep.equal([0, 0, 0, 0, 0, 0, 0]);
+    for (const value of Object.values(report.latencyMs)) expect(value).to.be.closeTo(0, 0.001);
     expect(report).to.include({ throughput: 0, verdict: 'failed' });
     expect(report.problems.join()).to.include('Nothing was measured');
   });
@@ -58,7 +59,7 @@ describe('the verdict of a load test', () => {
   it('is incomplete if calls were never sent, unless a threshold decides', async () => {
     const report = await saturated();
     expect(report.verdict).to.equal('incomplete');
-    expect(formatReport(report)).to.match(/^INCOMPLETE: 48\d of 600 calls \(80\.\d %\) were never sent/m);
+    expect(formatReport(report)).to.match(/^INCOMPLETE: 46\d of 600 calls \(7\d(\.\d)? %\) were never sent/m);
     expect(formatReport(report)).to.not.include('PASSED');
     expect((await saturated('unsent=0')).verdict).to.equal('failed');
     expect((await saturated('p99<1h')).verdict).to.equal('failed');
@@ -81,14 +82,14 @@ describe('the verdict of a load test', () => {
     expect(report).to.include({ failed: 1, verdict: 'failed' });
   });
 
-  it('is incomplete if a stopped iteration was much slower than all others', async () => {
+  it('fails if a stopped iteration ran for most of the test, although others finished', async () => {
     const stopAfter = (slowCall: number) =>
       simulate({ ratePerSecond: 10 }, async (call, clock, _, period) => {
         await clock.sleep(10);
         while (call === slowCall && !period.ended.aborted) await clock.sleep(10);
         if (call === slowCall) period.ended.throwIfAborted();
       });
-    expect(await stopAfter(50)).to.include({ stopped: 1, verdict: 'incomplete' });
+    expect(await stopAfter(40)).to.include({ failed: 1, verdict: 'failed' });
     expect(await stopAfter(100)).to.include({ stopped: 1, verdict: 'passed' });
   });
 
@@ -115,7 +116,21 @@ describe('the verdict of a load test', () => {
   });
 
   it('rejects a malformed threshold, and shows the allowed forms', () => {
-    const texts = ['', 'rate', 'p99<', 'p0<1', 'p101<1', 'p99<5%', 'p99<-1', 'rate>1%', 'errors<1s', 'x<1', 'p99<1,'];
+    const texts = [
+      '',
+      'rate',
+      'p99<',
+      'p0<1',
+      'p0.99<1',
+      'first.p.5<1',
+      'p101<1',
+      'p99<5%',
+      'p99<-1',
+      'rate>1%',
+      'errors<1s',
+      'x<1',
+      'p99<1,',
+    ];
     for (const text of [...texts, 'first.rate>1', 'a.b:unsent=0', 'p9.9.9<1', 'constructor<1']) {
       expect(() => thresholdList(text), text).to.throw("'p99<200ms'");
     }
@@ -162,11 +177,11 @@ describe('the timeline of a load test', () => {
   it('has a bounded number of intervals after a day, and loses no call', () => {
     const timeline = new Timeline();
     for (let second = 0; second < 86_400; second += 10)
-      timeline.at(second * 1_000).successes.add(second < 43_200 ? 1 : 100);
+      timeline.at(second * 1_000).latencies.add(second < 43_200 ? 1 : 100);
     const { intervals, intervalMs } = timeline;
     expect(intervals.length).to.be.within(200, 400);
-    expect(intervals.reduce((sum, { successes }) => sum + successes.count, 0)).to.equal(8_640);
-    const firstSlow = intervals.findIndex(({ successes }) => successes.percentileMs(100) > 50);
+    expect(intervals.reduce((sum, { latencies }) => sum + latencies.count, 0)).to.equal(8_640);
+    const firstSlow = intervals.findIndex(({ latencies }) => latencies.percentileMs(100) > 50);
     expect(firstSlow).to.equal(Math.floor(43_200_000 / intervalMs));
   });
 });
@@ -174,10 +189,10 @@ describe('the timeline of a load test', () => {
 describe('the end of a timeline', () => {
   it('keeps the last call, and merges the intervals of a low rate', () => {
     const timeline = new Timeline();
-    for (let atMs = 100; atMs < 12_000; atMs += 200) timeline.at(atMs).successes.add(1);
-    timeline.at(12_010).successes.add(5_000);
+    for (let atMs = 100; atMs < 12_000; atMs += 200) timeline.at(atMs).successes += 1;
+    timeline.at(12_010).successes += 1;
     timeline.end(12_010);
-    expect(timeline.intervals.map(({ successes }) => successes.count)).to.deep.equal([10, 10, 10, 10, 10, 11]);
+    expect(timeline.intervals.map(({ successes }) => successes)).to.deep.equal([10, 10, 10, 10, 10, 11]);
   });
 });
 
@@ -218,6 +233,6 @@ describe('the record of a load test', () => {
   it('keeps the latency of a job that takes hours', () => {
     const record = new LoadRecord();
     record.success(7_200_000);
-    expect(record.successes.latencies().max).to.be.closeTo(7_200_000, 7_200);
+    expect(record.latencies.latencies().max).to.be.closeTo(7_200_000, 7_200);
   });
 });

@@ -48,7 +48,7 @@ describe('a closed-loop load', () => {
     expect(peak).to.equal(4);
     expect(record.calls).to.equal(400);
     expect(outcome.elapsedMs).to.equal(1_000);
-    expect(record.successes.percentileMs(50)).to.be.closeTo(10, 0.02);
+    expect(record.latencies.percentileMs(50)).to.be.closeTo(10, 0.02);
   });
 
   it('waits for in-flight calls at its end', async () => {
@@ -101,9 +101,9 @@ describe('an open-loop load', () => {
     const plan: TestPlan = { concurrency: 1, durationMs: 1_000, ratePerSecond: 500 };
     const { record, outcome } = await trial(plan, (call) => (call === 1 ? 500 : 0));
     expect([record.calls, outcome.unsent]).to.deep.equal([500, 0]);
-    expect(record.successes.percentileMs(100)).to.be.closeTo(500, 2);
+    expect(record.latencies.percentileMs(100)).to.be.closeTo(500, 2);
     // Half of the calls waited, evenly from 0 to 500 ms: the 75th percentile lies in the middle of them.
-    expect(record.successes.percentileMs(75)).to.be.greaterThan(100);
+    expect(record.latencies.percentileMs(75)).to.be.greaterThan(100);
   });
 
   it('reports how many calls were due and could not be sent', async () => {
@@ -151,7 +151,7 @@ describe('the warm-up of a load', () => {
       return call <= 100 ? 500 : 5;
     });
     expect([started, record.calls, record.failed]).to.deep.equal([200, 100, 0]);
-    expect(record.successes.latencies().max).to.be.closeTo(5, 0.01);
+    expect(record.latencies.latencies().max).to.be.closeTo(5, 0.01);
   });
 });
 

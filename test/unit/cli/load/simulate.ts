@@ -18,7 +18,7 @@ export type Service = (
 
 /** Tests a service in virtual time, by default with 64 callers or a rate for 10 s, and returns the report. */
 export async function simulate(
-  given: Partial<TestPlan>,
+  given: Partial<TestPlan> & { readonly isScript?: boolean },
   service: Service,
   thresholds?: string,
   events: WorkerEvent[] = [],
@@ -29,7 +29,7 @@ export async function simulate(
   const { signal } = new AbortController();
   const period = new TestPeriod(clock, signal, plan.warmupMs !== undefined);
   const method = new MethodRecord(period);
-  const record = new LoadRecord({ ended: period.ended });
+  const record = new LoadRecord(period);
   let calls = 0;
   const measurement = await clock.run(
     measureLoad(plan, {
@@ -41,7 +41,8 @@ export async function simulate(
       onLoadEnd: () => period.end(),
     }),
   );
-  const kind = method.stream === undefined ? 'unary' : 'serverStream';
+  const methodKind = method.stream === undefined ? 'unary' : 'serverStream';
+  const kind = given.isScript ? 'script' : methodKind;
   const common = { method: 'a.b', kind, payloadBytes: 64, retries: 3, rescues: 2 } as const;
   const parts = {
     ...common,
@@ -50,12 +51,11 @@ export async function simulate(
     record,
     methods: new Map([['a.b', method]]),
     workers: new WorkerLog([]),
-    wasInterrupted: false,
+    period,
     unhandled: [],
   };
   parts.workers.events.push(...events);
-  const figures = createReport(parts);
-  return { ...figures, ...verdictOf(figures, parts, thresholds === undefined ? [] : thresholdList(thresholds)) };
+  return verdictOf(createReport(parts), parts, thresholds === undefined ? [] : thresholdList(thresholds));
 }
 
 /** A service without a concurrency limit. */

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { RpcError } from '../../../../src/base/index.js';
 import { sweepLoads } from '../../../../src/cli/input/flags.js';
 import { runSweep } from '../../../../src/cli/load/sweep.js';
-import { formatSweep, problemsOf } from '../../../../src/cli/load/sweep-report.js';
+import { formatSweep, sweepVerdict } from '../../../../src/cli/load/sweep-report.js';
 import { FakeLoadClock } from './fake-clock.js';
 
 /** Sweeps a FIFO server with one slot. Unless it sheds, it also works for callers that have given up. */
@@ -22,11 +22,9 @@ async function sweep(loads: string, { sheds = true, workMs = 50, concurrency = 1
   const ignore = () => undefined;
   const target = { call, clock, signal: stop.signal, onProgress: ignore, onStep: ignore, onEnd: ignore };
   const result = await clock.run(runSweep(plan, target));
-  return {
-    text: formatSweep({ method: 'a.b', workers: {}, workerEvents: [], ...plan, ...result }),
-    problems: problemsOf(result),
-    ...result,
-  };
+  const verdict = sweepVerdict(result, [], stop.signal.aborted);
+  const report = { method: 'a.b', workers: {}, workerEvents: [], ...plan, ...result, ...verdict };
+  return { text: formatSweep(report), ...report };
 }
 
 describe('a load sweep', () => {
@@ -51,14 +49,16 @@ describe('a load sweep', () => {
     expect(problems.join()).to.include('start with a lower load');
   });
 
-  it('reports calls beyond the concurrency limit as unsent', async () => {
-    const { steps, text } = await sweep('10,40', { concurrency: 2 });
+  it('is incomplete if calls beyond the concurrency limit were not sent', async () => {
+    const { steps, text, verdict } = await sweep('10,40', { concurrency: 2 });
+    expect(verdict).to.equal('incomplete');
     expect(steps[1]?.perSecond).to.include({ successful: 20, unsent: 20 });
     expect(text).to.include('UNSENT/S').and.include('raise --concurrency');
   });
 
-  it('keeps the completed steps when it is stopped', async () => {
-    expect((await sweep('10,40', { stopAtMs: 4_000 })).steps).to.have.length(1);
+  it('is incomplete, and keeps the completed steps, when it is stopped', async () => {
+    const { steps, verdict } = await sweep('10,40', { stopAtMs: 4_000 });
+    expect([steps.length, verdict]).to.deep.equal([1, 'incomplete']);
     expect((await sweep('1x', { stopAtMs: 0 })).text).to.include('stopped before');
   });
 
