@@ -17,20 +17,23 @@ export async function readJson(text: string): Promise<unknown> {
  * are yielded as they arrive.
  */
 export async function* readJsonLines(text: string): AsyncGenerator<unknown, void, undefined> {
-  yield* parseLines(sourceOf(text));
+  for await (const { value } of parseLines(sourceOf(text))) yield value;
 }
 
 /**
- * Reads a whole JSON Lines file, and skips its empty lines. `-` stands for standard input.
+ * Parses each line of a JSON Lines file, and skips empty lines. `-` stands for standard input.
  *
+ * @param advice how to convert a file that has another layout
  * @throws UsageError or FlotillaError `FILE_UNUSABLE`, with file and line
  */
-export async function readJsonLinesFile(file: string): Promise<unknown[]> {
-  const source = file === '-' ? sourceOf(file) : { input: createReadStream(file), name: file };
-  const values: unknown[] = [];
-  for await (const value of parseLines(source)) values.push(value);
-  if (values.length === 0) throw new UsageError(`${source.name} is empty; it must have one JSON value on each line`);
-  return values;
+export function readJsonLinesFile(file: string, advice?: string): AsyncIterable<JsonLine> {
+  return parseLines(file === '-' ? sourceOf(file) : { input: createReadStream(file), name: file }, advice);
+}
+
+interface JsonLine {
+  readonly value: unknown;
+  /** The file and the line number. */
+  readonly where: string;
 }
 
 interface Source {
@@ -44,16 +47,13 @@ function sourceOf(text: string): Source {
   return { input: Readable.from([Buffer.from(text)], { objectMode: false }), name: ARGUMENT };
 }
 
-async function* parseLines({ input, name }: Source): AsyncGenerator<unknown, void, undefined> {
+async function* parseLines({ input, name }: Source, advice = JQ_ADVICE): AsyncGenerator<JsonLine, void, undefined> {
   let number = 0;
   for await (const line of readLines(input, name)) {
     number += 1;
-    if (/[[{,]\s*$/.test(line)) {
-      throw new UsageError(
-        `${name}:${number}: each line must be one whole JSON value; \`jq -c .\` converts objects, and \`jq -c '.[]'\` an array`,
-      );
-    }
-    if (line.trim() !== '') yield parseJson(line, name, number);
+    const where = `${name}:${number}`;
+    if (/[[{,]\s*$/.test(line)) throw new UsageError(`${where}: each line must be one whole JSON value; ${advice}`);
+    if (line.trim() !== '') yield { value: parseJson(line, name, number), where };
   }
 }
 
@@ -119,7 +119,8 @@ function numberProblem(token: string): string | undefined {
   return `has the number ${token}, which would become ${number}; write it as a string`;
 }
 
-export const STANDARD_INPUT = 'standard input';
+const JQ_ADVICE = "`jq -c .` converts objects, and `jq -c '.[]'` an array";
+const STANDARD_INPUT = 'standard input';
 const ARGUMENT = 'argument JSON';
 /** In valid JSON without escapes: a string with the colon that may follow it, a number, or a brace. */
 const TOKENS = /("[^"]*")(\s*:)?|-?\d[\d.eE+-]*|[{}]/g;

@@ -1,8 +1,6 @@
-import { createReadStream } from 'node:fs';
 import { isRecord, LIMITS } from '../../base/index.js';
-import { readLines } from '../../system/index.js';
 import { UsageError } from '../failure.js';
-import { parseJson, STANDARD_INPUT } from '../input/read-input.js';
+import { readJsonLinesFile } from '../input/read-input.js';
 import { bytesOfBase64 } from './entry-format.js';
 
 export interface ImportedKey {
@@ -24,17 +22,10 @@ export interface ImportFile {
  * @throws UsageError or FlotillaError `FILE_UNUSABLE`, with file and line
  */
 export async function readImportFile(file: string): Promise<ImportFile> {
-  const name = file === '-' ? STANDARD_INPUT : file;
   const pairs = new Map<string, ImportedKey>();
-  let [number, duplicateCount, firstDuplicate] = [0, 0, ''];
-  for await (const line of readLines(file === '-' ? process.stdin : createReadStream(file), name)) {
-    number += 1;
-    if (line.trim() === '') continue;
-    const where = `${name}:${number}`;
-    if (/^\s*(?:\[|\{\s*$)/.test(line)) {
-      throw new UsageError(`${where}: each line must be one whole JSON object; \`jq -c\` converts other layouts`);
-    }
-    const pair = importedKeyOf(parseJson(line, name, number), where);
+  let [duplicateCount, firstDuplicate] = [0, ''];
+  for await (const { value, where } of readJsonLinesFile(file, ADVICE)) {
+    const pair = importedKeyOf(value, where);
     if (pairs.has(pair.key)) {
       duplicateCount += 1;
       firstDuplicate ||= `${where} repeats the key ${JSON.stringify(pair.key)}`;
@@ -49,13 +40,17 @@ export async function readImportFile(file: string): Promise<ImportFile> {
 }
 
 function importedKeyOf(line: unknown, where: string): ImportedKey {
-  const { key, value, base64 } = isRecord(line) ? line : ({} as Record<string, unknown>);
+  if (!isRecord(line)) throw new UsageError(`${where}: the line is not an object; ${ADVICE}`);
+  const { key, value, base64, ...others } = line;
+  // Other fields are the only sign of another format, whose "value" may not be text.
+  const foreign = Object.keys(others).find((name) => !ENTRY_FIELDS.has(name) || typeof others[name] !== 'number');
+  if (foreign !== undefined)
+    throw new UsageError(`${where}: ${JSON.stringify(foreign)} is an unknown field; ${ADVICE}`);
   const text = value ?? base64;
   if (typeof key !== 'string' || typeof text !== 'string') {
     const content = base64 === undefined ? '"value"' : '"base64"';
     const wrong = typeof key === 'string' ? content : '"key"';
-    const forms = '{"key":"...","value":"..."} or {"key":"...","base64":"..."}';
-    throw new UsageError(`${where}: ${wrong} is missing or not a string; a line must be ${forms}`);
+    throw new UsageError(`${where}: ${wrong} is missing or not a string; a line must be ${FORMS}`);
   }
   if (typeof value === 'string' && typeof base64 === 'string') {
     throw new UsageError(`${where}: the line has both "value" and "base64"; remove one`);
@@ -70,3 +65,8 @@ function importedKeyOf(line: unknown, where: string): ImportedKey {
 function checkSize(what: string, bytes: number, bytesMax: number): void {
   if (bytes > bytesMax) throw new UsageError(`${what} has ${bytes} bytes; the maximum is ${bytesMax}`);
 }
+
+/** The numbers that `kv get --json` adds to an entry. They are ignored. */
+const ENTRY_FIELDS = new Set(['createRevision', 'modRevision', 'version', 'lease']);
+const FORMS = '{"key":"...","value":"..."} or {"key":"...","base64":"..."}';
+const ADVICE = `a line must be ${FORMS}. The exports of etcd and Consul are in base64: convert that of \`etcdctl get -w json\` with \`jq -c '.kvs[] | {key: (.key | @base64d), base64: (.value // "")}'\`, and that of \`consul kv export\` with \`jq -c '.[] | {key, base64: .value}'\``;

@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import { FlotillaError } from '../../base/index.js';
 import { reportHtml } from '../../dashboard/index.js';
 import { withClient } from '../connect-client.js';
-import { EXIT_FAILED, EXIT_OK, systemCode } from '../failure.js';
+import { EXIT_FAILED, EXIT_OK, systemCode, UsageError } from '../failure.js';
 import { readJson, readJsonLinesFile } from '../input/read-input.js';
 import { formatTime } from '../output/format.js';
 import { print, printError, printJson } from '../output/print.js';
@@ -44,7 +44,9 @@ export async function runLoadtest(method: string, flags: LoadFlags): Promise<num
 
 async function readInputs({ input, inputFile }: LoadFlags): Promise<unknown[] | undefined> {
   if (inputFile === undefined) return input === undefined ? undefined : [await readJson(input)];
-  const inputs = await readJsonLinesFile(inputFile);
+  const inputs: unknown[] = [];
+  for await (const { value } of readJsonLinesFile(inputFile)) inputs.push(value);
+  if (inputs.length === 0) throw new UsageError(`${inputFile} is empty; it must have one JSON value on each line`);
   if (inputs.length === 1 && Array.isArray(inputs[0])) {
     printError(`flotilla: ${inputFile} has one line, so each call gets the whole array; \`jq -c '.[]'\` splits it`);
   }

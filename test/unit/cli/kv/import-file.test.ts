@@ -52,16 +52,36 @@ describe('the file of kv import', () => {
       ['{"key":"k","base64":"aGkha"}', /not valid base64.*truncated/],
       ['{"key":"k","value":"a","base64":"aGk="}', /both "value" and "base64"/],
       ['{"key":"k","value":7}', /"value" is missing or not a string/],
-      ['{"Key":"k","value":"a"}', /"key" is missing/],
+      ['{"Key":"k","value":"a"}', /"Key" is an unknown field/],
+      ['{"value":"a"}', /"key" is missing/],
       ['{"key":"","value":"a"}', /key is empty/],
       ['{"key":"k","value":"a', /is not JSON/],
-      ['[{"key":"k","value":"a"}]', /one whole JSON object/],
+      ['{', /one whole JSON value/],
+      ['[{"key":"k","value":"a"}]', /not an object/],
       [JSON.stringify({ key: 'k'.repeat(LIMITS.kvKeyBytesMax + 1), value: '' }), /key has \d+ bytes/],
       [JSON.stringify({ key: 'k', value: '\n'.repeat(LIMITS.kvLargeValueBytesMax + 1) }), /value has 2048001 bytes/],
     ];
     for (const [line, cause] of cases) {
       const message = await failureOf(read(Buffer.from(`{"key":"a","value":"b"}\n\n${line}\n`, 'latin1')));
       expect(message).to.include('keys.jsonl:3: ').and.to.match(cause);
+    }
+  });
+
+  it('may have the entries that kv get prints', async () => {
+    const entry = { key: 'k', value: 'v', createRevision: 2, modRevision: 3, version: 2, lease: 7 };
+    expect(await read(JSON.stringify(entry))).to.deep.equal({ k: '76' });
+  });
+
+  it('is rejected with the conversion if it is an export of etcd or Consul, in any layout', async () => {
+    const etcd = { key: 'YQ==', create_revision: 2, mod_revision: 2, version: 1, value: 'Yg==' };
+    const protobufJson = { key: 'YQ==', createRevision: '2', modRevision: '2', version: '1', value: 'Yg==' };
+    const consul = { key: 'a', flags: 0, value: 'Yg==' };
+    const consulHttp = { LockIndex: 0, Key: 'a', Flags: 0, Value: 'Yg==' };
+    const whole = { header: { revision: 2 }, kvs: [etcd], count: 1 };
+    for (const value of [whole, [etcd], etcd, protobufJson, [consul], consul, consulHttp]) {
+      for (const text of [JSON.stringify(value), JSON.stringify(value, undefined, '\t')]) {
+        expect(await failureOf(read(text)), text).to.match(/keys\.jsonl:1: .*are in base64.*@base64d.*base64: \.value/);
+      }
     }
   });
 
