@@ -1,15 +1,12 @@
 import type { LoadRecord } from './record.js';
-import { type LoadTarget, type RunCall, runLoad } from './run-load.js';
+import { type LoadPlan, type LoadTarget, type RunCall, runLoad } from './run-load.js';
 import type { LoadPhase } from './schedule.js';
 import { Throughput } from './throughput.js';
 
 /** A test with a constant load. */
-export interface TestPlan extends LoadPhase {
-  readonly concurrency: number;
+export interface TestPlan extends LoadPhase, Pick<LoadPlan, 'concurrency' | 'graceMs'> {
   /** The same load before the measurement. Default: 0. */
   readonly warmupMs?: number | undefined;
-  /** See `LoadPlan`. */
-  readonly graceMs?: number | undefined;
 }
 
 export interface TestTarget extends Pick<LoadTarget, 'call' | 'clock' | 'signal'> {

@@ -10,26 +10,22 @@ import { type JudgedReport, unitOf } from './verdict.js';
 import { ID_ORDER, type WorkerEvent } from './worker-log.js';
 
 export function testPage(report: JudgedReport, parts: ReportParts): ReportPage {
-  const { method, verdict, problems, notes } = report;
-  const stream = parts.methods.get(method)?.stream;
+  const stream = parts.methods.get(report.method)?.stream;
   const histograms: Record<string, LatencyHistogram | undefined> =
     report.kind === 'script'
       ? Object.fromEntries([...parts.methods].map(([name, { record }]) => [name, record.latencies]))
       : { 'first message': stream?.firstMessages, 'gap between messages': stream?.gaps };
   const percentiles = percentileChart([[unitOf(report), parts.record.latencies], ...Object.entries(histograms)]);
-  return {
-    title: method,
-    verdict,
-    problems,
-    notes,
-    summary: summaryOf(report),
-    charts: [...timeCharts(unitOf(report), parts.period, report.workerEvents), percentiles].filter(hasValues),
-    tables: tablesOf(report),
-  };
+  const charts = [...timeCharts(unitOf(report), parts.period, report.workerEvents), percentiles].filter(hasValues);
+  return { ...headOf(report), summary: summaryOf(report), charts, tables: tablesOf(report) };
+}
+
+function headOf({ method, verdict, problems, notes }: JudgedReport | SweepReport) {
+  return { title: method, verdict, problems, notes };
 }
 
 export function sweepPage(report: SweepReport, period: TestPeriod): ReportPage {
-  const { steps, verdict, problems, notes } = report;
+  const { steps } = report;
   const x = { unit: 'offered', values: steps.map(({ perSecond }) => perSecond.offered) } as const;
   const rates: ReportChart = {
     title: 'Outcomes by offered load',
@@ -51,15 +47,9 @@ export function sweepPage(report: SweepReport, period: TestPeriod): ReportPage {
       values: steps.map(({ latencyMs }) => latencyMs?.[key] ?? null),
     })),
   };
-  return {
-    title: report.method,
-    verdict,
-    problems,
-    notes,
-    summary: sweepSummary(report),
-    charts: [rates, latencies, ...timeCharts('calls', period, report.workerEvents)].filter(hasValues),
-    tables: [stepsTable(steps), ...clusterTables(report)],
-  };
+  const charts = [rates, latencies, ...timeCharts('calls', period, report.workerEvents)].filter(hasValues);
+  const tables = [stepsTable(steps), ...clusterTables(report)];
+  return { ...headOf(report), summary: sweepSummary(report), charts, tables };
 }
 
 function timeCharts(unit: string, period: TestPeriod, events: readonly WorkerEvent[]): ReportChart[] {

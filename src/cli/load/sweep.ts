@@ -4,20 +4,16 @@ import { formatCount } from '../output/format.js';
 import { formatRate } from './figures.js';
 import { measureLoad } from './measure-load.js';
 import { type ErrorCount, type Latencies, LoadRecord } from './record.js';
-import { type LoadTarget, type RunCall, runLoad } from './run-load.js';
+import { type LoadPlan, type LoadTarget, type RunCall, runLoad } from './run-load.js';
 import { type RecoveryPlan, StepRecord, type StepResult } from './step-record.js';
 
-export interface SweepPlan {
+export interface SweepPlan extends Pick<LoadPlan, 'concurrency' | 'graceMs'> {
   readonly loads: SweepLoads;
-  /** Maximum number of in-flight calls. */
-  readonly concurrency: number;
   /** Length of each measurement, and of each observation of the recovery. */
   readonly durationMs: number;
   readonly timeoutMs: number;
   /** Of each step. Default: long enough for the queues to fill. */
   readonly warmupMs?: number | undefined;
-  /** See `LoadPlan`. */
-  readonly graceMs?: number | undefined;
 }
 
 export interface SweepTarget extends Omit<LoadTarget, 'onPhaseEnd'> {
