@@ -14,13 +14,11 @@ export type KeySelector =
 /** @throws RpcError `KV_INVALID` */
 export function keyRangeOf(keys: KeySelector): KeyRange {
   if (typeof keys === 'string') return singleKey(keyOf(keys));
-  if (typeof keys !== 'object' || keys === null) throw invalid();
-  if ('prefix' in keys) {
-    if (typeof keys.prefix !== 'string') throw invalid();
-    return prefixRange(keyOfText(keys.prefix));
+  const { prefix, from, to } = (keys ?? {}) as Record<string, unknown>;
+  if (isText(prefix) && from === undefined && to === undefined) return prefixRange(keyOfText(prefix));
+  if (prefix !== undefined || !isText(from) || !(to === undefined || isText(to))) {
+    throw RpcError.of('KV_INVALID', 'keys must be selected by one of a string, { prefix } and { from, to }');
   }
-  const { from, to } = keys;
-  if (typeof from !== 'string' || (to !== undefined && typeof to !== 'string')) throw invalid();
   return { from: keyOfText(from), to: to === undefined ? undefined : keyOfText(to) };
 }
 
@@ -31,10 +29,11 @@ export function keyOf(text: string): string {
 
 /** @throws RpcError `KV_INVALID` */
 export function checkedKey(key: string): string {
-  if (typeof key === 'string' && key !== '') return key;
-  throw RpcError.of('KV_INVALID', `a key must be a non-empty string, not ${JSON.stringify(key)}`);
+  if (isText(key) && key !== '') return key;
+  throw RpcError.of('KV_INVALID', `a key must be a non-empty, well-formed string, not ${JSON.stringify(key)}`);
 }
 
-function invalid(): RpcError {
-  return RpcError.of('KV_INVALID', 'keys must be selected by a string, { prefix } or { from, to }');
+/** Strings with lone surrogates would share their UTF-8 form, and so their entry. */
+function isText(value: unknown): value is string {
+  return typeof value === 'string' && !/\p{Cs}/u.test(value);
 }

@@ -83,23 +83,30 @@ export function leaseIdOf(lease: number | { readonly id: number } | undefined): 
 
 function comparisonOf(condition: TxnCondition): Comparison {
   const key = keyOf(condition.key);
-  if ('exists' in condition) return { target: 'exists', key, operand: condition.exists };
-  const operator = condition.is ?? '=';
-  if (!OPERATORS.has(operator))
-    throw RpcError.of('KV_INVALID', `"is" of a condition must be one of = != < >, not ${operator}`);
-  if ('value' in condition) return { target: 'value', key, operator, operand: bytesOfValue(condition.value) };
-  if ('version' in condition) return { target: 'version', key, operator, operand: condition.version };
-  if ('createRevision' in condition) {
-    return { target: 'createRevision', key, operator, operand: condition.createRevision };
-  }
-  if ('modRevision' in condition) return { target: 'modRevision', key, operator, operand: condition.modRevision };
-  if ('lease' in condition) return { target: 'lease', key, operator, operand: condition.lease };
-  const targets = 'exists, value, version, createRevision, modRevision, lease';
-  throw RpcError.of('KV_INVALID', `the condition on ${JSON.stringify(key)} needs one of ${targets}`);
+  const target = onlyOneOf(condition, TARGETS, `the condition on ${JSON.stringify(key)}`);
+  const { [target]: operand, is: operator = '=' } = condition as Record<string, unknown>;
+  const allowed: readonly unknown[] = target === 'exists' ? ['='] : OPERATORS;
+  if (!allowed.includes(operator))
+    throw RpcError.of('KV_INVALID', `"is" for "${target}" must be one of ${allowed.join(' ')}, not ${operator}`);
+  if (target === 'exists') return { target, key, operand: operand as boolean };
+  return {
+    target,
+    key,
+    operator,
+    operand: target === 'value' ? bytesOfValue(operand as MetadataValue) : operand,
+  } as Comparison;
+}
+
+/** Returns the one of `names` that is set. A second one would be ignored. */
+function onlyOneOf<Name extends string>(fields: object, names: readonly Name[], what: string): Name {
+  const [name, other] = names.filter((each) => (fields as Record<Name, unknown>)[each] !== undefined);
+  if (name !== undefined && other === undefined) return name;
+  throw RpcError.of('KV_INVALID', `${what} needs exactly one of ${names.join(', ')}`);
 }
 
 function opOf(given: TxnOperation): TxnOp {
   const operation = OPERATION_OPTIONS.read(given);
+  onlyOneOf(operation, ['put', 'delete', 'get'], 'an operation');
   if ('put' in operation) {
     const { put, value, lease, returnPrevious = false } = operation;
     return { type: 'put', key: keyOf(put), value: bytesOfValue(value), lease: leaseIdOf(lease), returnPrevious };
@@ -107,7 +114,6 @@ function opOf(given: TxnOperation): TxnOp {
   if ('delete' in operation) {
     return { type: 'delete', range: keyRangeOf(operation.delete), returnPrevious: operation.returnPrevious ?? false };
   }
-  if (!('get' in operation)) throw RpcError.of('KV_INVALID', 'an operation needs one of put, delete, get');
   const { get, limit, keysOnly = false, countOnly = false } = operation;
   return { type: 'range', range: keyRangeOf(get), limit: limitOf(limit), revision: 0, keysOnly, countOnly };
 }
@@ -140,4 +146,5 @@ const FOREIGN_NAMES = [
   ['failure', 'else'],
 ] as const;
 
-const OPERATORS: ReadonlySet<string> = new Set<Operator>(['=', '!=', '<', '>']);
+const TARGETS = ['exists', 'value', 'version', 'createRevision', 'modRevision', 'lease'] as const;
+const OPERATORS: readonly Operator[] = ['=', '!=', '<', '>'];

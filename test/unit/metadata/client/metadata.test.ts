@@ -126,6 +126,19 @@ describe('metadata API', () => {
         ]);
       });
 
+      it('rejects a call of which a part would be ignored, and a key that UTF-8 cannot represent', async () => {
+        const calls = [
+          metadata.txn({ if: [{ key: 'a', value: 'x', version: 9 }] }),
+          metadata.txn({ if: [{ key: 'a', exists: true, is: '!=' }] }),
+          metadata.txn({ do: [{ put: 'a', value: '1', delete: 'b' }] }),
+          metadata.delete({ prefix: '', from: 'z' }),
+          metadata.put('a\ud800', ''),
+          metadata.delete({ prefix: 'a\ud800' }),
+        ];
+        const reasons = await Promise.all(calls.map(async (call) => (await cluster.failure(call)).reason));
+        expect(reasons).to.deep.equal(calls.map(() => 'KV_INVALID'));
+      });
+
       it('compacts the history on request', async () => {
         for (const value of ['1', '2', '3']) await run(metadata.put('k', value));
         await run(metadata.compact(3));
