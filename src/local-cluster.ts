@@ -169,6 +169,13 @@ export class Cluster implements AsyncDisposable {
     const known = deferred<Record<string, string>>();
     // If every director fails before it asks for its peers, nothing else handles the rejection.
     known.promise.catch(() => undefined);
+    const groups = Array.from({ length: count }, (_, index) => this.options.groups?.(index) ?? []);
+    if (new Set(groups.flat().map(({ machine }) => machine)).size < groups.flat().length) {
+      throw new FlotillaError(
+        'OPTION_INVALID',
+        'option groups returns a state machine twice; create one for each director',
+      );
+    }
     const starting = Array.from({ length: count }, async (_, index) => {
       const id = `d${index + 1}`;
       const node = await this.nodeOptions('director', id);
@@ -177,13 +184,12 @@ export class Cluster implements AsyncDisposable {
         if (Object.keys(peers).length === count) known.resolve(peers);
         return known.promise;
       };
-      const groups = this.options.groups?.(index);
       const operators = this.options.operators ?? ['*'];
       return await Director.start({
         ...node,
         listen: '127.0.0.1:0',
         peers: withOthers,
-        groups,
+        groups: groups[index],
         operators,
         workersMayCall: true,
       });

@@ -1,3 +1,4 @@
+import { types } from 'node:util';
 import { FlotillaError, LIMITS } from '../base/index.js';
 import type { GroupId, LogStore, SnapshotStore, StateMachine } from '../raft/index.js';
 import type { DurableRecord } from '../storage/index.js';
@@ -75,6 +76,11 @@ export function checkUserGroups(groups: readonly UserGroup[]): void {
     if (seen.has(id)) throw new FlotillaError('OPTION_INVALID', `option groups has id ${id} twice`);
     if (typeof machine?.apply !== 'function') {
       throw new FlotillaError('OPTION_INVALID', `option groups: group ${id} has no state machine`);
+    }
+    if (types.isGeneratorFunction(machine.snapshot)) {
+      const cause =
+        'is a generator, which would read the state too late; copy the state, and return Readable.from(chunks)';
+      throw new FlotillaError('OPTION_INVALID', `option groups: snapshot() of group ${id} ${cause}`);
     }
     seen.add(id);
   }

@@ -126,14 +126,15 @@ function growingMachine(): StateMachine {
   crypto.getRandomValues(chunk.subarray(0, RANDOM_BYTES));
   for (let at = RANDOM_BYTES; at < chunk.length; at += RANDOM_BYTES) chunk.copy(chunk, at, 0, RANDOM_BYTES);
   let sizeBytes = 0;
+  async function* chunksOf(totalBytes: number): AsyncGenerator<Uint8Array> {
+    for (let left = totalBytes; left > 0; left -= chunk.length) yield chunk.subarray(0, left);
+  }
   return {
     apply: (_index, commands) => {
       for (const command of commands) if (command.length === 8) sizeBytes = Buffer.from(command).readDoubleLE();
       return commands.map(() => VALUE);
     },
-    async *snapshot() {
-      for (let left = sizeBytes; left > 0; left -= chunk.length) yield chunk.subarray(0, left);
-    },
+    snapshot: () => chunksOf(sizeBytes),
     restore: async (chunks) => {
       sizeBytes = 0;
       for await (const { length } of chunks) sizeBytes += length;

@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream';
 import { setFlagsFromString } from 'node:v8';
 import { expect } from 'chai';
 import { LIMITS } from '../../../src/base/index.js';
@@ -73,9 +74,7 @@ function isPlain(value: unknown): value is Record<string, unknown> {
 function echoMachine(): StateMachine {
   return {
     apply: (_index, commands) => commands.map((command) => Buffer.from(command)),
-    async *snapshot() {
-      yield Buffer.of(0);
-    },
+    snapshot: () => Readable.from([Buffer.of(0)]),
     async restore(chunks) {
       for await (const _ of chunks);
     },

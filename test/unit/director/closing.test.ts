@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream';
 import { crc32 } from 'node:zlib';
 import { expect } from 'chai';
 import { FlotillaError, nodeId, Prng, silentLogger } from '../../../src/base/index.js';
@@ -152,9 +153,7 @@ function groupThatRestores(restore: () => Promise<void>): UserGroup {
     id: 1,
     machine: {
       apply: (_index, commands) => commands.map(() => Buffer.alloc(0)),
-      snapshot: async function* () {
-        yield Buffer.from('state');
-      },
+      snapshot: () => Readable.from([Buffer.from('state')]),
       restore,
     },
   };
