@@ -1,6 +1,5 @@
 import { build, type Histogram, type JsHistogram } from 'hdr-histogram-js';
 import { RpcError } from '../../base/index.js';
-import type { TestPeriod } from './test-period.js';
 
 /** Latencies in milliseconds. */
 export interface Latencies {
@@ -33,7 +32,12 @@ export class LoadRecord {
   /** How long each caller waited, whatever the outcome. Otherwise a service could improve its latencies by not answering. */
   readonly latencies = new LatencyHistogram();
   private readonly errors = new Map<string, { code: string; reason: string; count: number; message: string }>();
-  private readonly period: Partial<Pick<TestPeriod, 'ended' | 'hasStoppedFeeds' | 'hangMs'>>;
+  /** See `TestPeriod`. */
+  private readonly period: {
+    readonly ended?: AbortSignal;
+    readonly hasStoppedFeeds?: boolean;
+    readonly hangMs?: number;
+  };
   private readonly onNewError: ((error: ErrorCount) => void) | undefined;
 
   /** @param onNewError called for the first error of each code and reason */
