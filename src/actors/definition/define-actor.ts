@@ -126,7 +126,8 @@ function keyedSchema(schema: StandardSchemaV1): StandardSchemaV1 {
     const result = schema['~standard'].validate(input);
     return isPromise(result) ? result.then(wrap) : wrap(result);
   };
-  return { '~standard': { version: 1, vendor: 'flotilla', validate } };
+  // The server chooses by the vendor how to run a schema.
+  return { '~standard': { version: 1, vendor: schema['~standard'].vendor, validate } };
 }
 
 function invalid(message: string): FlotillaError {
