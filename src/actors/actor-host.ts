@@ -302,7 +302,7 @@ export class ActorHost implements Attachment, ShardHost {
 
 function badKey({ method }: CallContext): RpcError {
   const form = `{ key, input }, where key is well-formed text of 1 to ${KEY_CHARS_MAX} characters`;
-  return RpcError.of('INPUT_INVALID', `${method} belongs to an actor type and takes ${form}`);
+  return asRejection(RpcError.of('INPUT_INVALID', `${method} belongs to an actor type and takes ${form}`));
 }
 
 const KEY_CHARS_MAX = 512;

@@ -5,6 +5,7 @@ import {
   asRejection,
   type CallGroup,
   CallGroups,
+  callOf,
   expiredError,
   jobCallOf,
   revocationOf,
@@ -16,8 +17,7 @@ import type { ActorMethod } from './api.js';
 export interface MailboxCall {
   readonly method: ActorMethod;
   readonly input: unknown;
-  /** The optional members are those of the server's own context. */
-  readonly context: ChainedContext & { readonly messageBytes?: number; setWaiting?(isWaiting: boolean): void };
+  readonly context: ChainedContext;
   readonly answer: ReturnType<typeof deferred<unknown>>;
   /** The async context of the call. It is started from that of the previous one. */
   readonly scope: AsyncResource;
@@ -79,7 +79,7 @@ export class Mailboxes {
     const scope = new AsyncResource('FlotillaActorCall');
     const mailbox: Mailbox = this.byActor.get(actor) ?? { calls: [], weightBytes: 0, groups: new CallGroups() };
     const keepsSlot = method.isOfStream || (actor.loading !== undefined && mailbox.calls.length === 0);
-    const weightBytes = keepsSlot ? 0 : Math.max(CALL_BYTES_MIN, context.messageBytes ?? 0);
+    const weightBytes = keepsSlot ? 0 : Math.max(CALL_BYTES_MIN, callOf(context)?.messageBytes ?? 0);
     const deadlineMs = (method.isOfStream ? undefined : context.deadline) ?? Number.POSITIVE_INFINITY;
     const startedAtMs = this.clock.nowMs();
     const { isExempt = false } = method;
@@ -162,7 +162,7 @@ export class Mailboxes {
   private count(by: 1 | -1, mailbox: Mailbox, { context, weightBytes }: WaitingCall): void {
     mailbox.weightBytes += by * weightBytes;
     this.weightBytes += by * weightBytes;
-    if (weightBytes > 0) context.setWaiting?.(by === 1);
+    if (weightBytes > 0) callOf(context)?.setWaiting?.(by === 1);
   }
 }
 

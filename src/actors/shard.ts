@@ -1,6 +1,6 @@
 import type { Timer } from '../base/index.js';
 import { CHAIN_HEADER } from '../client/index.js';
-import type { CallContext } from '../rpc/index.js';
+import { type CallContext, callOf } from '../rpc/index.js';
 import { Activation, type ActivationHost, type ActivationShard } from './activation.js';
 import type { ActiveActors } from './active-actors.js';
 import type { ActorMethod } from './api.js';
@@ -242,7 +242,7 @@ export class Shard implements ActivationShard {
 
 /** Whether the worker has made the call itself, for work that its drain lets finish. */
 export function isOwnWork(context: CallContext): boolean {
-  return (context as { readonly isOwnWork?: boolean }).isOwnWork === true;
+  return callOf(context)?.isOwnWork === true;
 }
 
 /** A stream of another worker could hold the shard until the drain times out. If that worker drains too, it borrows the shard next. */

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { deferred, offAbort, onAbort, RpcError, typeOf } from '../base/index.js';
 import { CHAIN_HEADER } from '../client/index.js';
-import { type CallContext, HandlerOutput, type MessageSource, queueTimerOf, throwIfRevoked } from '../rpc/index.js';
+import { type CallContext, type MessageSource, outputOf, queueTimerOf, throwIfRevoked } from '../rpc/index.js';
 import { type Activation, replyOf, type StateSubscriber } from './activation.js';
 import type { Actor, ActorHandler, ActorMethod, StreamingActor } from './api.js';
 import type { HoldingStream } from './stream-durations.js';
@@ -31,7 +31,7 @@ export async function* subscribe(
   const cancel = (): void => subscription.end(RpcError.from(context.signal.reason));
   let source = undefined as MessageSource | undefined;
   const messages = (async function* (): AsyncGenerator<unknown, void, undefined> {
-    source = HandlerOutput.of(context).add(handler(subscription, input, context));
+    source = outputOf(context).add(handler(subscription, input, context));
     yield* source;
   })();
   actor.subscribers ??= new Set();

@@ -10,7 +10,10 @@ describe('the mailboxes of a worker', () => {
     const fill = (title: string, count: number) => {
       const actor = { title, activity: 'its handler', turnId: '', loading: undefined };
       const context = {
-        messageBytes: LIMITS.actorMailboxesBytesMax / 8,
+        [Symbol.for('flotilla-rpc.call')]: {
+          messageBytes: LIMITS.actorMailboxesBytesMax / 8,
+          revocation: () => undefined,
+        },
         signal: {},
         remainingMs: () => undefined,
         peer: { fingerprint: 'a' },
