@@ -1,4 +1,5 @@
-import { fromJsonForm, invalidAt, type Path } from './browser/json-form.js';
+import type { Path } from '../base/index.js';
+import { fromJsonForm, invalidAt } from './browser/json-form.js';
 
 /**
  * Parses a message that any program may have written. Fractions and times get JavaScript's precision. Rounded integers,

@@ -5,7 +5,9 @@
  */
 import { BROWSER_LIMITS } from '../../base/browser-limits.js';
 import { rejectCollidingKeys } from '../../base/hash-flooding.js';
+import { typeOf } from '../../base/realms.js';
 import { objectOf } from '../../base/sparse-objects.js';
+import { type Path, unsendableKind } from '../../base/unsendable.js';
 
 /** @throws TypeError for a value that no message can hold, such as a function */
 export function stringifyMessage(message: unknown): string {
@@ -17,50 +19,61 @@ export function parseMessage(text: string): unknown {
   return fromJsonForm(JSON.parse(text));
 }
 
-export function toJsonForm(value: unknown, depth = 0): unknown {
+/** @throws TypeError that names the path of a value that no message can hold */
+export function toJsonForm(message: unknown): unknown {
+  return convertMessage(message, toJsonValue);
+}
+
+/** @throws TypeError that names the path of an invalid value */
+export function fromJsonForm(json: unknown): unknown {
+  return convertMessage(json, fromJsonValue);
+}
+
+function toJsonValue(value: unknown, convert: Convert): unknown {
   if (typeof value === 'string' || typeof value === 'boolean' || value === null) return value;
   if (value === undefined) return { $undefined: true };
   if (typeof value === 'bigint') return { $bigint: String(value) };
   if (Object.is(value, -0)) return { $number: '-0' };
   if (typeof value === 'number') return Number.isFinite(value) ? value : { $number: String(value) };
-  // Unlike `instanceof`, this recognises the objects of other realms.
-  const type = Object.prototype.toString.call(value).slice('[object '.length, -1);
+  if (typeof value !== 'object') throw new TypeError(`a ${typeof value} cannot be sent`);
+  const type = typeOf(value);
   if (type === 'Uint8Array') return { $bytes: toBase64(value as Uint8Array) };
   if (ArrayBuffer.isView(value) && TYPED_ARRAY.test(`$${type}`)) {
     const { buffer, byteOffset, byteLength } = value;
     return { [`$${type}`]: toBase64(new Uint8Array(buffer, byteOffset, byteLength)) };
   }
   if (type === 'Date') return { $date: (value as Date).toISOString() };
-  checkDepth(depth);
-  const convert = (item: unknown): unknown => toJsonForm(item, depth + 1);
   if (type === 'Array') return Array.from(value as unknown[], convert);
   if (type === 'Set') return { $set: Array.from(value as Set<unknown>, convert) };
-  if (type === 'Map') return { $map: Array.from(value as Map<unknown, unknown>, (entry) => entry.map(convert)) };
-  const { toJSON } = value as { toJSON?: unknown };
-  if (typeof toJSON === 'function') return convert(toJSON.call(value));
-  if (type !== 'Object') throw new TypeError(`a value of type ${type} cannot be sent`);
+  if (type === 'Map') {
+    return { $map: Array.from(value as Map<unknown, unknown>, (entry, at) => entry.map((item) => convert(item, at))) };
+  }
+  return toJsonFields(value, type, convert);
+}
+
+function toJsonFields(value: object, type: string, convert: Convert): unknown {
+  const unsendable = unsendableKind(value, type);
+  if (unsendable !== undefined) throw new TypeError(`${unsendable} cannot be sent`);
+  const json: unknown = 'toJSON' in value && typeof value.toJSON === 'function' ? value.toJSON() : value;
+  if (json !== value) return toJsonValue(json, convert);
   const entries = Object.entries(value).filter(([, item]) => item !== undefined);
   const object = convertFields(entries, convert);
   return tagOf(entries) === undefined ? object : { $object: object };
 }
 
-/** The keys and indexes that lead to a value. */
-export type Path = (string | number)[];
-
-/**
- * @throws TypeError that names the path of an invalid value
- */
-export function fromJsonForm(json: unknown): unknown {
+/** Applies `convertValue` to a message, limits its depth, and adds the path to errors. */
+function convertMessage(message: unknown, convertValue: (value: unknown, convert: Convert) => unknown): unknown {
   const path: Path = [];
   const convert: Convert = (item, key) => {
-    checkDepth(path.length);
+    if (path.length >= BROWSER_LIMITS.messageDepthMax)
+      throw new TypeError(`it is nested deeper than ${BROWSER_LIMITS.messageDepthMax}`);
     path.push(key);
-    const value = fromJsonValue(item, convert);
+    const value = convertValue(item, convert);
     path.pop();
     return value;
   };
   try {
-    return fromJsonValue(json, convert);
+    return convertValue(message, convert);
   } catch (error) {
     throw invalidAt(path, (error as Error).message);
   }
@@ -144,11 +157,6 @@ function rejectConflicts(keys: readonly unknown[], entries: readonly (readonly u
 function checkKeys(keys: unknown[]): unknown[] {
   if (keys.length > BROWSER_LIMITS.messageNumberKeysMax) rejectCollidingKeys(keys);
   return keys;
-}
-
-function checkDepth(depth: number): void {
-  if (depth >= BROWSER_LIMITS.messageDepthMax)
-    throw new TypeError(`it is nested deeper than ${BROWSER_LIMITS.messageDepthMax}`);
 }
 
 function tagOf(entries: Entries): string | undefined {

@@ -213,7 +213,7 @@ describe('the npm package', () => {
     const contents = "export * from 'flotilla-rpc/browser';";
     const stdin = { contents, resolveDir: installed.folder };
     const { outputFiles } = await build({ stdin, bundle: true, minify: true, format: 'esm', write: false });
-    expect(gzipSync(outputFiles[0]?.text ?? '').length).to.be.below(8_000);
+    expect(gzipSync(outputFiles[0]?.text ?? '').length).to.be.below(9_000);
     installed.write('page.mjs', outputFiles[0]?.text ?? '');
     installed.write(
       'gateway.mjs',

@@ -1,6 +1,7 @@
 import { parse } from 'node:querystring';
 import { runInNewContext } from 'node:vm';
 import { expect } from 'chai';
+import { parseMessage, stringifyMessage } from '../../../src/http/browser/json-form.js';
 import { fromBytes, toBytes } from '../../../src/jobs/protocol/messages.js';
 import { bytesOfValue } from '../../../src/metadata/client/entry.js';
 import { DIALECT } from '../../../src/rpc/wire/marks.js';
@@ -10,6 +11,7 @@ const ENCODERS: Record<string, (message: object) => unknown> = {
   'the packed format': (message) => received(sent(message)),
   MessagePack: (message) => received(sent(message, DIALECT.TYPED_ARRAYS)),
   'a stored message': (message) => fromBytes(toBytes(message, 'input')),
+  'the JSON form': (message) => parseMessage(stringifyMessage(message)),
   'the JSON of a key': (json) => JSON.parse(Buffer.from(bytesOfValue({ json })).toString()),
 };
 
