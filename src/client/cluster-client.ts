@@ -8,7 +8,6 @@ import {
   beginCapture,
   CALL_OPTIONS,
   type Caller,
-  type CallerLifetime,
   type ClientInvoke,
   type ClientRequest,
   type ClusterCallOptions,
@@ -17,6 +16,7 @@ import {
   copyInput,
   endCapture,
   failedStream,
+  type InterceptingCaller,
   type Messages,
   type MethodRef,
   type Methods,
@@ -66,13 +66,14 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   /** Operations on the cluster itself: members, leadership, backups. */
   readonly admin: ClusterAdmin;
   /** @internal */
-  readonly lifetime: CallerLifetime;
+  readonly lifetime: InterceptingCaller;
   private readonly closed = new AbortController();
   private readonly deps: ClusterClientDependencies;
   private readonly env: CallEnvironment;
   private readonly director: CurrentDirector;
   private openedMetadata: Metadata | undefined;
   private jobPolls: JobPolls | undefined;
+  private interceptedCount = 0;
   private readonly invoke: ClientInvoke<ClusterCallOptions>;
   private readonly services = new WeakMap<Service, unknown>();
 
@@ -83,7 +84,10 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     this.registry = deps.registry;
     this.director = new CurrentDirector(deps.watcher, deps.route, deps.env);
     this.admin = new ClusterAdmin(this.director);
-    this.lifetime = { clock: deps.env.clock, ended: this.closed.signal };
+    const countIntercepted = (change: number): void => {
+      this.interceptedCount += change;
+    };
+    this.lifetime = { clock: deps.env.clock, ended: this.closed.signal, countIntercepted };
     this.invoke = capturingChain<ClusterCallOptions>(
       this.lifetime,
       deps.interceptors,
@@ -260,7 +264,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     const { clock, workers, waiting } = this.env;
     const endMs = clock.nowMs() + drainTimeoutMs(options);
     this.env.draining = true;
-    const isBusy = (): boolean => workers.outstanding() > 0 || waiting.size > 0;
+    const isBusy = (): boolean => workers.outstanding() > 0 || waiting.size > 0 || this.interceptedCount > 0;
     while (isBusy() && clock.nowMs() < endMs) await pause(clock, DRAIN_POLL_MS);
     const idle = !isBusy();
     await this.openedMetadata?.heldLeases.surrender();
@@ -272,7 +276,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   async close(): Promise<void> {
     this.env.closed = true;
     this.env.waiting.close();
-    this.closed.abort();
+    this.closed.abort(closedError());
     // The report is sent over the registry's director connection.
     const registryClosed = this.env.reporter.close().then(() => this.registry.close());
     await Promise.all([registryClosed, this.env.workers.close(), this.openedMetadata?.close()]);
@@ -303,11 +307,6 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
    */
   capture(method: MethodRef, input: unknown): unknown {
     return this.deps.interceptors.length > 0 ? copyInput(method.definition.kind, input) : captureInput(method, input);
-  }
-
-  /** The timeout of a call without options. @internal */
-  get timeoutMs(): number {
-    return this.env.classTimeoutsMs.data;
   }
 
   /** The workers that calls may go to: the registered ones, followed by lapsed ones. @internal */

@@ -31,6 +31,7 @@ export { type ChannelLease, ChannelPool } from './channel/channel-pool.js';
 export { lossBehind } from './channel/connection-errors.js';
 export type { ChannelCounters, ChannelState } from './channel/connection-manager.js';
 export { Dialer, HANDSHAKES_MAX } from './channel/dialer.js';
+export type { InterceptingCaller } from './channel/interceptor-layer.js';
 export type { ChannelOptions, RetryOptions } from './channel/options.js';
 export { type CallerLifetime, failedStream, ownStream } from './channel/owned-stream.js';
 export { CompleteRpcChannel as RpcChannel } from './channel/rpc-channel.js';

@@ -1,11 +1,11 @@
 import { adoptError, type NodeId, RpcError } from '../../base/index.js';
 import {
-  type CallerLifetime,
   type ClientInterceptor,
   type ClientRequest,
   type ClusterCallOptions,
   captureMessage,
   capturingChain,
+  type InterceptingCaller,
 } from '../../rpc/index.js';
 import { isSameService, noWorker } from '../balancing/no-worker.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
@@ -25,7 +25,7 @@ export type WorkerResult<T = unknown> =
  */
 export async function broadcast(
   env: CallEnvironment,
-  caller: CallerLifetime,
+  caller: InterceptingCaller,
   request: ClientRequest<ClusterCallOptions>,
   interceptors: readonly ClientInterceptor<ClusterCallOptions>[],
 ): Promise<WorkerResult[]> {

@@ -17,8 +17,8 @@ import type { MethodKind } from '../service.js';
 import { hasRequest } from '../stream-input.js';
 import { isTypedArray } from '../wire/marks.js';
 import { CALL_OPTIONS } from './call-options.js';
-import { interceptorLayer } from './interceptor-layer.js';
-import { type CallerLifetime, errorForCaller, failedStream, ownStream } from './owned-stream.js';
+import { type InterceptingCaller, interceptorLayer, untilClosed } from './interceptor-layer.js';
+import { errorForCaller, failedStream, ownStream } from './owned-stream.js';
 
 /**
  * Returns the entry point for calls that go through `interceptors`. `start` receives validated options and an encoded
@@ -27,7 +27,7 @@ import { type CallerLifetime, errorForCaller, failedStream, ownStream } from './
  * @param capturesItself the methods whose input `start` receives as a value, because their calls own the memory of its encoding
  */
 export function capturingChain<Options extends CallOptions>(
-  caller: CallerLifetime,
+  caller: InterceptingCaller,
   interceptors: readonly ClientInterceptor<Options>[],
   start: ClientInvoke<Options>,
   capturesItself?: (method: MethodRef) => boolean,
@@ -41,7 +41,7 @@ export function capturingChain<Options extends CallOptions>(
   const chain = interceptors.reduceRight((next, each) => interceptorLayer(caller, each, next), innermost);
   const intercept = withPreparedInput(
     (method, input) => copyInput(method.definition.kind, input),
-    withOperationErrors(chain),
+    withOperationErrors(untilClosed(caller, chain)),
   );
   return (request) => ownStream(caller, request, intercept);
 }

@@ -47,13 +47,41 @@ export function interceptorLayer<Options extends CallOptions>(
   };
 }
 
+/** A client or channel. Its calls are in flight from the first interceptor on, although no connection knows them yet. */
+export interface InterceptingCaller extends CallerLifetime {
+  /** Aborted with the error for the calls when the caller is closed. */
+  readonly ended: AbortSignal;
+  /** Reports that the program begins (1) or ceases (-1) to wait for a result of the interceptors. */
+  readonly countIntercepted: (change: 1 | -1) => void;
+}
+
+/** Returns `chain`, but closing the caller ends a call that waits in any of its interceptors. */
+export function untilClosed<Options extends CallOptions>(
+  caller: InterceptingCaller,
+  chain: ClientInvoke<Options>,
+): ClientInvoke<Options> {
+  return (request) => {
+    const result = chain(request);
+    const call = new InterceptedCall(caller.clock, caller.ended, () => false, caller.countIntercepted);
+    if (hasStreamResult(request.method.definition.kind)) return call.replies(result as AsyncIterable<unknown>);
+    return isPromise(result) ? call.wait(result) : result;
+  };
+}
+
 class InterceptedCall {
   private readonly clock: Clock;
   private readonly signal: AbortSource;
   private readonly getsAbortFromNext: () => boolean;
+  private readonly countWait: ((change: 1 | -1) => void) | undefined;
   private isAbandoned = false;
 
-  constructor(clock: Clock, signal: AbortSource, getsAbortFromNext: () => boolean) {
+  constructor(
+    clock: Clock,
+    signal: AbortSource,
+    getsAbortFromNext: () => boolean,
+    countWait?: (change: 1 | -1) => void,
+  ) {
+    this.countWait = countWait;
     this.clock = clock;
     this.signal = signal;
     this.getsAbortFromNext = getsAbortFromNext;
@@ -95,7 +123,9 @@ class InterceptedCall {
       void wait.then(resolve, reject).then(() => {
         timer?.cancel();
         offAbort(signal, onAborted);
+        this.countWait?.(-1);
       });
+      this.countWait?.(1);
       if (signal.aborted) onAborted();
       else onAbort(signal, onAborted);
     });

@@ -63,6 +63,7 @@ export class CompleteRpcChannel implements Caller {
   private readonly retries: RetryHost;
   private readonly idleWaiters = new IdleWaiters();
   private readonly closed = new AbortController();
+  private interceptedCount = 0;
 
   constructor(options: ChannelOptions) {
     this.options = options;
@@ -73,7 +74,11 @@ export class CompleteRpcChannel implements Caller {
     this.retries = this.retryHost();
     const interceptors = options.interceptors ?? [];
     this.hasInterceptors = interceptors.length > 0;
-    const lifetime = { clock: options.clock, ended: this.closed.signal };
+    const countIntercepted = (change: number): void => {
+      this.interceptedCount += change;
+      this.wakeWhenIdle();
+    };
+    const lifetime = { clock: options.clock, ended: this.closed.signal, countIntercepted };
     this.invoke = capturingChain(lifetime, interceptors, (request) => this.dispatch(request), isUnary);
   }
 
@@ -275,8 +280,13 @@ export class CompleteRpcChannel implements Caller {
    */
   async drain(options: { readonly timeoutMs?: number | undefined } = {}): Promise<boolean> {
     const { timeoutMs } = CALL_OPTIONS.read(options);
-    if (this.inFlight > 0) await this.idleWaiters.wait(this.options.clock, timeoutMs);
-    const idle = this.inFlight === 0;
+    const { clock } = this.options;
+    const endMs = clock.nowMs() + (timeoutMs ?? Number.POSITIVE_INFINITY);
+    // A stream leaves its interceptors between two reads, so the channel can become busy again.
+    while (!this.isIdle && this.state !== 'closed' && clock.nowMs() < endMs) {
+      await this.idleWaiters.wait(clock, timeoutMs && endMs - clock.nowMs());
+    }
+    const idle = this.isIdle;
     await this.close();
     return idle;
   }
@@ -290,7 +300,7 @@ export class CompleteRpcChannel implements Caller {
     this.admission.failAll(this.admission.closedError());
     for (const wait of [...this.retries.backingOff.values()]) wait.fail(this.admission.closedError());
     this.idleWaiters.wake();
-    this.closed.abort();
+    this.closed.abort(this.admission.closedError());
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -332,8 +342,12 @@ export class CompleteRpcChannel implements Caller {
     };
   }
 
+  private get isIdle(): boolean {
+    return this.inFlight === 0 && this.interceptedCount === 0;
+  }
+
   private wakeWhenIdle(): void {
-    if (this.idleWaiters.count > 0 && this.inFlight === 0) this.idleWaiters.wake();
+    if (this.idleWaiters.count > 0 && this.isIdle) this.idleWaiters.wake();
   }
 
   private dispatch({ method, input, options }: ClientRequest): Promise<unknown> | AsyncIterable<unknown> {

@@ -61,6 +61,25 @@ describe('an abort during a client interceptor', () => {
     'a bidirectional stream': (shop, options) => collect(shop.echo(numbers(), options)),
   };
   for (const [kind, call] of Object.entries(CALLS)) {
+    it(`ends ${kind} when its channel is closed`, async () => {
+      const channel = world.channel({ interceptors: [withToken] });
+      const failure = errorOf(call(serviceClient(Shop, channel), {}));
+      await world.pass(100);
+      await world.run(channel.close());
+      expect((await world.run(failure)).reason).to.equal('CLOSED');
+    });
+
+    it(`lets a drain of its channel wait for ${kind}`, async () => {
+      const channel = world.channel({ interceptors: [withToken] });
+      const result = call(serviceClient(Shop, channel), {});
+      const drained = channel.drain();
+      await world.pass(100);
+      token.open();
+      await world.run(result);
+      expect(starts).to.equal(1);
+      expect(await world.run(drained)).to.equal(true);
+    });
+
     it(`ends ${kind}, whose handler never starts`, async () => {
       const shop = connect(withToken);
       expect((await errorOf(aborted((options) => call(shop, options)))).reason).to.equal('CANCELLED_BY_CALLER');

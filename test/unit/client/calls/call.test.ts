@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { RpcError } from '../../../../src/base/index.js';
+import { deferred, RpcError } from '../../../../src/base/index.js';
 import { type ClusterCallOptions, watchSignals } from '../../../../src/rpc/index.js';
 import { errorOf, FakeCluster, GET, PUT } from '../fake-cluster.js';
 
@@ -83,6 +83,32 @@ describe('a call of a cluster client', () => {
     cluster.holder().answer('late');
     expect(await result).to.equal('late');
     await cluster.clock.advance(100);
+    expect(await drained).to.equal(true);
+  });
+
+  it('is ended by close while it waits in an interceptor', async () => {
+    const cluster = new FakeCluster({ workers: 1, interceptors: [() => () => deferred().promise] });
+    const failure = errorOf(cluster.client.unary(GET, {}));
+    const broadcast = cluster.client.callAllWorkers('kv.get', {});
+    await cluster.client.close();
+    await cluster.clock.advance(1);
+    expect((await failure).reason).to.equal('CLOSED');
+    expect(await broadcast).to.have.nested.property('[0].error.reason', 'CLOSED');
+  });
+
+  it('is awaited by drain while an interceptor has its reply', async () => {
+    const logged = deferred<void>();
+    const cluster = new FakeCluster({
+      workers: 1,
+      interceptors: [(next) => (request) => Promise.all([next(request), logged.promise]).then(([reply]) => reply)],
+    });
+    const result = cluster.client.unary(GET, {});
+    const drained = cluster.client.drain();
+    cluster.holder().answer('value');
+    await cluster.clock.advance(1_000);
+    logged.resolve();
+    await cluster.clock.advance(100);
+    expect(await result).to.equal('value');
     expect(await drained).to.equal(true);
   });
 
