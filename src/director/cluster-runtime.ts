@@ -1,5 +1,5 @@
 import type { AccessControl } from '../access/index.js';
-import { DirectorService } from '../admin/index.js';
+import { ClusterService, type ClusterStatus, DirectorService } from '../admin/index.js';
 import {
   Backoff,
   FlotillaError,
@@ -73,7 +73,7 @@ import type { ResumptionState } from './keys/resumption-state.js';
 import { TicketKeys } from './keys/ticket-keys.js';
 import { MemberAdmission } from './members/admission.js';
 import { DirectorAddresses } from './members/director-addresses.js';
-import { askForDirectors, askForStatus, DirectorSearch, type DirectorTarget } from './members/director-search.js';
+import { askDirector, askForDirectors, DirectorSearch, type DirectorTarget } from './members/director-search.js';
 import { ClusterMembership } from './members/membership.js';
 import type { ClusterRecord, NodeRecordStore } from './node-record.js';
 import type { DirectorStorage, UserGroup } from './storage.js';
@@ -431,7 +431,8 @@ export class ClusterRuntime {
   private async mayReplace(published: SocketAddress): Promise<boolean> {
     const { node, runtime, startedAtMs, onFailed } = this.deps;
     if (sameAddress(published, runtime.endpoint.address)) return true;
-    const other = await askForStatus(this.channels, { id: node, address: published }).catch(() => undefined);
+    const reply = askDirector(this.channels, { id: node, address: published }, methodRef(ClusterService, 'status'), {});
+    const other = (await reply.catch(() => undefined)) as ClusterStatus | undefined;
     // The address may lead to another cluster, or to this process.
     if (other?.clusterId !== this.clusterId || other.uptimeMs <= runtime.clock.nowMs() - startedAtMs) return true;
     const message = `director ${node} is running at ${other.address} with a copy of this data directory; keep only that one`;

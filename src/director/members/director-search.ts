@@ -1,4 +1,4 @@
-import { ClusterService, type ClusterStatus } from '../../admin/index.js';
+import { ClusterService } from '../../admin/index.js';
 import {
   type Clock,
   formatAddress,
@@ -123,11 +123,6 @@ export async function askDirector(
 ): Promise<unknown> {
   const options = { priority: 'control', timeoutMs: ASK_TIMEOUT_MS } as const;
   return await channels.ask({ address, role: 'director', id }, method, request, options);
-}
-
-/** @throws RpcError the call's error */
-export async function askForStatus(channels: ChannelPool, target: DirectorTarget): Promise<ClusterStatus> {
-  return (await askDirector(channels, target, methodRef(ClusterService, 'status'), {})) as ClusterStatus;
 }
 
 /** Asks a director for the addresses of all directors. @throws RpcError the call's error */

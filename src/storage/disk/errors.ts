@@ -1,4 +1,4 @@
-import { FlotillaError, isError, messageOf } from '../../base/index.js';
+import { FlotillaError, messageOf } from '../../base/index.js';
 
 /** Whether an error means that the disk is full. Unlike other disk errors, this one is transient. */
 export function isDiskFull(error: unknown): boolean {
@@ -18,8 +18,4 @@ export function diskError(error: unknown, path: string): FlotillaError {
     return new FlotillaError('DISK_FULL', `${path}: the disk is full: ${text}; free some space`, { cause: error });
   const message = `${path}: ${text}; later writes may be lost: check the disk and restart the node`;
   return new FlotillaError('DISK_FAILED', message, { cause: error });
-}
-
-export function asError(error: unknown): Error {
-  return isError(error) ? error : new Error(String(error));
 }

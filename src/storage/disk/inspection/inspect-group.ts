@@ -1,9 +1,8 @@
 import { type Crc32, FlotillaError } from '../../../base/index.js';
 import type { HardState } from '../../../raft/index.js';
-import { inspectSegment, type SegmentContents, type SegmentReport } from '../../wal/inspect-segment.js';
+import { inspectSegment, type SegmentContents } from '../../wal/inspect-segment.js';
 import { LogDamage } from '../../wal/log-damage.js';
 import { LogRecovery, otherVersion } from '../../wal/recovery.js';
-import { decodeSegmentHeader } from '../../wal/segment-header.js';
 import { isMissing } from '../errors.js';
 import { type ReadableDirectory, type ReadableFile, sizeOf, withFile } from '../files/file-system.js';
 import { checkNewestSegment } from '../log/newest-segment.js';
@@ -154,15 +153,17 @@ class SegmentWalk {
 
   add(name: string, sequence: number, bytes: Buffer): void {
     const file = `${this.path}/${name}`;
-    const header = decodeSegmentHeader(bytes, this.crc32);
+    const { header, scan, ...counts } = inspectSegment(bytes, this.crc32);
     // This version cannot read the segment. It must not be reported as damaged, since `repair` would discard intact
     // data.
     if (header === 'otherVersion') throw otherVersion(file, bytes);
     if (typeof header !== 'string') this.expectedGroup ??= header.group;
-    const report = inspectSegment(bytes, this.crc32);
-    this.segments.push(describe(file, sequence, bytes.length, report));
+    const state = scan?.tail ?? 'damaged';
+    this.segments.push({ file, sequence, sizeBytes: bytes.length, usedBytes: scan?.end ?? 0, ...counts, state });
     if (!this.isDamaged) this.catchDamage(file, () => this.recover(file, sequence, bytes));
-    else this.addOwnDamage(file, report);
+    // After the first damage, only what a segment alone shows is known.
+    else if (scan === undefined) this.addDamage(file, 0, 'the header is corrupt', REBUILD);
+    else if (state !== 'clean') this.addDamage(file, scan.end, 'a record is corrupt', REBUILD);
   }
 
   /** The log as the node would recover it, or `undefined` when it would fail to start. */
@@ -204,21 +205,9 @@ class SegmentWalk {
     }
   }
 
-  /** Adds the damage in a segment after the first damaged one, as far as the segment alone shows it. */
-  private addOwnDamage(file: string, { header, scan }: SegmentReport): void {
-    if (typeof header === 'string') this.addDamage(file, 0, 'the header is corrupt', REBUILD);
-    else if (scan !== undefined && scan.tail !== 'clean')
-      this.addDamage(file, scan.end, 'a record is corrupt', REBUILD);
-  }
-
   private addDamage(file: string, offset: number, what: string, advice: string): void {
     this.problems.push({ kind: 'damaged', file, offset, what, advice });
   }
-}
-
-function describe(file: string, sequence: number, sizeBytes: number, report: SegmentReport): SegmentInspection {
-  const { header: _, scan, ...counts } = report;
-  return { file, sequence, sizeBytes, usedBytes: scan?.end ?? 0, ...counts, state: scan?.tail ?? 'damaged' };
 }
 
 /** A damaged snapshot prevents a start only if there is no valid snapshot from which the log continues. */

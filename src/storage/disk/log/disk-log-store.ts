@@ -21,7 +21,7 @@ import { RECORD_HEAD_BYTES } from '../../wal/record.js';
 import type { SegmentCatalog } from '../../wal/segment-catalog.js';
 import { segmentName } from '../../wal/segment-header.js';
 import { type Chunk, LogWriter } from '../../wal/writer.js';
-import { asError, diskError, isDiskFull } from '../errors.js';
+import { diskError, isDiskFull } from '../errors.js';
 import { type DiskFile, type FileSystem, toPromise } from '../files/file-system.js';
 import { checkNewestSegment, markNewestSegment } from './newest-segment.js';
 import { type LogSource, readSegments, reopenSegment } from './recover-segments.js';
@@ -288,7 +288,7 @@ export class DiskLogStore implements LogStore {
   /** Starts a new segment for a batch that does not fit into the current one. All chunks must be durable. */
   private async rollFor(batch: LogBatch): Promise<void> {
     this.isRolling = true;
-    const error = await this.roll(batch).then(nothing, asError);
+    const error = await this.roll(batch).catch((thrown: unknown) => thrown);
     this.isRolling = false;
     if (error === undefined) this.pump();
     else if (isDiskFull(error)) this.waitForSpace();

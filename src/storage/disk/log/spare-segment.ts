@@ -173,10 +173,6 @@ export class RecycledSegments {
     this.options = options;
   }
 
-  get count(): number {
-    return this.names.length;
-  }
-
   /** Takes over the recycled files of an earlier process. `names` are all names in the directory. */
   async adopt(names: readonly string[]): Promise<void> {
     for (const name of names) {

@@ -291,8 +291,9 @@ describe('storage/disk: recycled segments', () => {
     expect(await log.run(recycled.reuse(SEGMENT_BYTES))).to.equal(undefined);
     broken.names.clear();
     await log.run(recycled.release([]));
-    expect(recycled.count).to.equal(2);
-    expect((await log.run(recycled.reuse(SEGMENT_BYTES)))?.name).to.equal('recycled-0000000000000001.tmp');
+    for (const name of ['recycled-0000000000000001.tmp', 'recycled-0000000000000002.tmp', undefined]) {
+      expect((await log.run(recycled.reuse(SEGMENT_BYTES)))?.name).to.equal(name);
+    }
   });
 
   it('are left alone once closed: a cleanup in progress has ended, and no timer starts another', async () => {
@@ -306,7 +307,7 @@ describe('storage/disk: recycled segments', () => {
     const released = first.release([segment(1), segment(2)]);
     await log.run(first.close());
     await released;
-    expect(first.count).to.equal(2);
+    expect(await log.recycled()).to.have.length(2);
     await log.clock.advance(60 * 60_000);
     expect(await log.recycled(), 'no timer').to.have.length(2);
 
@@ -333,7 +334,7 @@ describe('storage/disk: recycled segments', () => {
     log.disk.place('log', 'recycled-0000000000000002.tmp', Buffer.alloc(SEGMENT_BYTES));
     const recycled = new RecycledSegments({ files, clock: log.clock, segmentBytes: SEGMENT_BYTES });
     await log.run(recycled.adopt(['recycled-0000000000000001.tmp', 'recycled-0000000000000002.tmp']));
-    expect(recycled.count).to.equal(1);
+    expect((await log.run(recycled.reuse(SEGMENT_BYTES)))?.name).to.equal('recycled-0000000000000002.tmp');
   });
 
   it('are closed, like the preallocated one, when a log cannot be opened', async () => {
