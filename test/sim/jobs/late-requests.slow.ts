@@ -66,6 +66,21 @@ for (const [delay, hold] of Object.entries(DELAYS)) {
       expect(await run(client.metadata.get('order'))).to.equal(undefined);
     });
 
+    it('undo nothing after the client has repeated them elsewhere', async () => {
+      const setup = await watching('follower');
+      const { work, direct, run, advance } = setup;
+      const operator = direct();
+      const [removed, cancelled] = await run(work.once.all(['removed', 'cancelled'].map((id) => ({ input: {}, id }))));
+      hold(setup, true);
+      await run(Promise.all([removed!.remove(), cancelled!.cancel(), work.once.configure({ paused: true })]));
+      await run(Promise.all([operator.once({}, { id: 'removed' }), operator.once.get('cancelled').retry()]));
+      await run(operator.once.configure({ paused: false }));
+      hold(setup, false);
+      await advance(4_000);
+      expect((await run(operator.once.list())).map(({ state }) => state)).to.deep.equal(['waiting', 'waiting']);
+      expect(await run(operator.once.configure({}))).to.include({ paused: false });
+    });
+
     it('undo no later submit or change of settings', async () => {
       const setup = await watching('follower');
       const { work, direct, run, advance } = setup;
