@@ -83,8 +83,9 @@ function cutsOf(report: LoadReport, parts: ReportParts, limits: readonly Thresho
   const cuts: string[] = [];
   const hasLostWorker = report.workerEvents.some(({ event }) => event === 'left' || event === 'stopped responding');
   const silenceMsMax = hasLostWorker ? HICCUP_MS : period.hangMs;
+  const gapLimits = limits.filter(({ metric }) => 'of' in metric && metric.of === 'gap' && metric.percentile === 100);
   for (const [name, { record, stream }] of methods) {
-    const mayPause = limits.some(({ method = parts.method, metric }) => method === name && isLongestGap(metric));
+    const mayPause = gapLimits.some(({ method = parts.method }) => method === name);
     // In an iteration that is meant to end, a call that has hung has already failed the iteration.
     if (parts.record.mayBeEndless && record.stoppedAfterMs > period.hangMs) {
       cuts.push(`${formatCount(record.stopped)} calls of ${name} did not finish in ${seconds(record.stoppedAfterMs)}.`);
@@ -99,10 +100,6 @@ function cutsOf(report: LoadReport, parts: ReportParts, limits: readonly Thresho
     cuts.push(`--duration ended the test after ${formatCount(started)} ${unitOf(report)}, before --calls did.`);
   }
   return cuts;
-}
-
-function isLongestGap(metric: Threshold['metric']): boolean {
-  return metric.type === 'latency' && metric.of === 'gap' && metric.percentile === 100;
 }
 
 function unsentProblem(report: LoadReport): string {

@@ -62,14 +62,15 @@ describe('a worse service never gets a better verdict', () => {
   const faults = fc.array(
     fc.record({
       call: fc.integer({ min: 1, max: CALLS }),
-      own: fc.record({ ms: fc.constantFrom(10, 150, 400, 1_500, NEVER) }),
-      added: fc.record({ ms: fc.constantFrom(10, 1_500, NEVER), fails: fc.boolean() }),
+      own: fc.record({ ms: fc.constantFrom(150, 400, 1_500, 1_500, NEVER) }),
+      added: fc.record({ ms: fc.constantFrom(10, 1_500, NEVER, NEVER), fails: fc.boolean() }),
     }),
-    { minLength: 1, maxLength: 4 },
+    { minLength: 1, maxLength: 3 },
   );
   /** The time that the worse service takes for all calls. */
-  const slowdown = fc.constantFrom(10, 10, 10, 1_500, NEVER);
+  const slowdown = fc.oneof({ arbitrary: fc.constant(10), weight: 3 }, fc.constantFrom(1_500, NEVER));
   const plans = fc.constantFrom<Partial<TestPlan>>(
+    { ratePerSecond: 20, durationMs: 1_000 },
     { ratePerSecond: 8, durationMs: 2_500 },
     { ratePerSecond: 8, durationMs: 2_500, concurrency: 2 },
     { concurrency: 5, calls: CALLS, durationMs: 2_500 },
@@ -83,8 +84,8 @@ describe('a worse service never gets a better verdict', () => {
       .map(([latency, errors]) => [latency?.join(''), errors].filter(Boolean).join() || undefined);
 
   const KINDS = [
-    ['unary calls', unary, [200, 2_000], limits('p50', 'p90', 'max', 'mean')],
-    ['the rows of a script', unary, [200, 2_000], limits('a.b:p50', 'a.b:p90', 'a.b:max', 'a.b:mean')],
+    ['unary calls', unary, [200, 2_000], limits('p90', 'p95', 'max', 'mean')],
+    ['the rows of a script', unary, [200, 2_000], limits('a.b:p90', 'a.b:p95', 'a.b:max', 'a.b:mean')],
     ['iterations that the end of the test stops', stoppable, [2_000, 30_000], limits('p90', 'max', 'mean')],
     ['streams that start late', streamOf('first'), [2_000, NEVER], limits('p90', 'max', 'first.p90', 'first.max')],
     ['streams that stall', streamOf('end'), [2_000, NEVER], limits('p90', 'max', 'mean', 'gap.max')],
@@ -102,7 +103,7 @@ describe('a worse service never gets a better verdict', () => {
             (await simulate({ ...plan, isScript }, service(calls, timeoutMs), limit)).verdict === 'passed';
           return !(await passes(worse)) || (await passes(better));
         }),
-        { numRuns: 40 },
+        { numRuns: 60 },
       );
     });
   }
