@@ -106,8 +106,6 @@ const PROTOTYPE = {};
 const FIELDS = ['method', 'peer', 'remote', 'protocol', 'headers', 'fairnessKey', 'deadline', 'earlyData'] as const;
 const GETTERS = ['signal', 'drainSignal', 'values', 'unsentBytes', 'propagateHeaders', 'earlierNames'] as const;
 for (const name of [...FIELDS, ...GETTERS]) defineMember(name, (call) => call[name]);
-for (const name of ['messageBytes', 'isOwnWork', 'handlerOutput'] as const) defineMember(name, (call) => call[name]);
-defineMember('setWaiting', (call) => call.setWaiting?.bind(call));
 for (const name of ['setHeader', 'heartbeat'] as const) defineMember(name, (call) => call[name].bind(call));
 defineMember('remainingMs', ({ host }, context) => {
   // A copy may have another deadline, and a destructured function has no `this`.
