@@ -35,10 +35,9 @@ export function verdictOf(report: LoadReport, parts: ReportParts, limits: readon
   const isLimited = (type: string): boolean => limits.some(({ method, metric }) => !method && metric.type === type);
   const { failed, unsent } = report;
   const [unit, sent] = [unitOf(report), sentOf(report)];
+  const missed = thresholds.filter(({ passed }) => !passed);
   const failures = [
-    ...thresholds
-      .filter(({ passed }) => !passed)
-      .map((each) => `The threshold ${each.threshold} is not met: ${each.measured}.`),
+    ...missed.map(({ threshold, measured }) => `The threshold ${threshold} is not met: ${measured}.`),
     ...parts.unhandled.map(unhandledProblem),
   ];
   if (failed > 0 && !isLimited('errors')) {
@@ -165,10 +164,12 @@ function measure({ method, metric }: Threshold, figures: CallFigures, parts: Rep
   switch (metric.type) {
     case 'latency': {
       const own = parts.methods.get(method ?? parts.method);
-      if (metric.of === 'gap') return latencyOf(own?.stream?.gaps, metric.percentile, 0);
+      if (metric.of === 'gap') return latencyOf(own?.stream?.gaps, metric.percentile);
       if (metric.of === 'first') return latencyOf(own?.stream?.firstMessages, metric.percentile, unsent);
-      const record = method === undefined ? parts.record : own?.record;
-      return figures.calls === 0 ? undefined : latencyOf(record?.latencies, metric.percentile, unsent);
+      if (figures.calls === 0) return undefined;
+      if (method === undefined) return latencyOf(parts.record.latencies, metric.percentile, unsent);
+      // An iteration that was abandoned leaves its call in flight, such as the wait for a job.
+      return latencyOf(own?.record.latencies, metric.percentile, parts.record.failed > 0 ? own?.inFlight : 0);
     }
     case 'errors':
       return countOf(failed, sentOf(figures), metric.isPercent);
@@ -181,11 +182,11 @@ function measure({ method, metric }: Threshold, figures: CallFigures, parts: Rep
   }
 }
 
-/** Calls that timed out or were never sent are slower than any limit. The mean takes a timeout as the time waited. */
-function latencyOf(histogram: LatencyHistogram | undefined, percentile: number | 'mean', unsent: number) {
+/** Calls that timed out or are `missing` from the histogram are slower than any limit. The mean takes a timeout as the time waited. */
+function latencyOf(histogram: LatencyHistogram | undefined, percentile: number | 'mean', missing = 0) {
   if (!histogram?.count) return undefined;
-  const due = histogram.count + unsent;
-  const unanswered = unsent + (percentile === 'mean' ? 0 : histogram.timedOut);
+  const due = histogram.count + missing;
+  const unanswered = missing + (percentile === 'mean' ? 0 : histogram.timedOut);
   if ((100 * (due - unanswered)) / due < (percentile === 'mean' ? 100 : percentile)) {
     return `${formatCount(unanswered)} of ${formatCount(due)} got no reply`;
   }

@@ -139,6 +139,12 @@ describe('calls without a reply', () => {
     expect(streams.verdict).to.equal('failed');
   });
 
+  it('include the wait for a job whose iteration was abandoned', async () => {
+    const script = { ...plan, isScript: true, graceMs: 1_000 };
+    const { thresholds } = await simulate(script, unary(hanging, NEVER), 'a.b:p99<1h,a.b:p95<1s');
+    expect(thresholds.map(({ passed }) => passed)).to.deep.equal([false, true]);
+  });
+
   it('include the unsent calls that a threshold allows', async () => {
     const limits = 'p50<1h,mean<1h,p10<1h';
     const { thresholds } = await simulate({ ...plan, concurrency: 1 }, takes(100), `${limits},unsent<90%`);
