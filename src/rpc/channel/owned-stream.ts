@@ -46,7 +46,7 @@ export function ownStream<Options extends CallOptions>(
   let owned: ClientRequest<Options>;
   try {
     const ownedInput = ownsInput ? withMessages(input, owner.takeInput(messagesOf(input))) : input;
-    owned = Object.assign({}, request, { input: ownedInput, options: owner.begin(request.options, caller) });
+    owned = Object.assign({}, request, { input: ownedInput, options: owner.begin(request, caller) });
   } catch (error) {
     owner.end();
     return hasStreamResult(kind) ? failedStream(error) : Promise.reject(operationErrorFrom(error));
@@ -97,10 +97,16 @@ class StreamOwner {
   }
 
   /** Returns the options of the call. @throws RpcError if they are invalid */
-  begin<Options extends CallOptions>(given: Options, caller: CallerLifetime): Options {
+  begin<Options extends CallOptions>(
+    { method, input, options: given }: ClientRequest<Options>,
+    caller: CallerLifetime,
+  ): Options {
     const options = CALL_OPTIONS.read(given);
+    const hasReplies = hasStreamResult(method.definition.kind);
+    // A signal is expensive, and the error of an iterator can wait until the call reads it.
+    if (!hasReplies && hasMethod(messagesOf(input), 'next')) return options;
     const ownerSignal = eitherSignal(options.ownerSignal, this.controller.signal);
-    if (this.upload !== undefined) {
+    if (hasReplies && this.upload !== undefined) {
       // This closes the input even if the program never reads the replies.
       this.callerSignal = eitherSignal(watchSignals(options), caller.ended);
       onAbort(this.callerSignal, this.end);
