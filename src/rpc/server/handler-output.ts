@@ -2,7 +2,7 @@ import { isPromise, typeOf } from '../../base/index.js';
 import { hasStreamResult, streamOf } from '../interceptor.js';
 import { MessageSource } from '../messages/source.js';
 import { isCollection } from '../messages/source-kinds.js';
-import type { CallContext, MethodKind, UntypedHandler } from '../service.js';
+import type { MethodKind, UntypedHandler } from '../service.js';
 
 /**
  * The stream that the handler of a call has returned, and those in which interceptors have wrapped it. It needs to know all of
@@ -14,13 +14,6 @@ export class HandlerOutput {
   private promises: Map<unknown, Promise<unknown>> | undefined;
   private closeReason: unknown;
   private isClosed = false;
-
-  /** The output of a streaming call. A context that an interceptor or a test has built may have none, and gets a new one. */
-  static of(
-    context: (CallContext & { readonly handlerOutput?: HandlerOutput | undefined }) | undefined,
-  ): HandlerOutput {
-    return context?.handlerOutput ?? new HandlerOutput();
-  }
 
   /** Takes ownership of a stream, and remembers the async context in which it was first returned. */
   add(stream: unknown): MessageSource {

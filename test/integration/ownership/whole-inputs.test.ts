@@ -396,10 +396,10 @@ describe('the whole input', () => {
         yield* 'bcdefg';
       }
       failAfter = 1;
-      const stored = connect(wrapAndRetry).store(input());
+      const stored = errorOf(connect(wrapAndRetry).store(input()));
       await world.pass(1_000);
       resumed.open();
-      expect(await outcomeOf(stored)).to.equal('INPUT_INVALID');
+      expect((await world.run(stored)).reason).to.equal('INPUT_INVALID');
     });
 
     it('by the browser client', async () => {
