@@ -60,6 +60,7 @@ export class Draft {
   }
 }
 
+/** The parts of plain data are compared separately. A class instance is converted as a whole, so it is compared as a whole. */
 function contentsOf(object: object): unknown {
-  return copyObject(object, (item) => item);
+  return copyObject(object, (item) => item) ?? deepCopy(object);
 }

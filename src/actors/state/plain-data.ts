@@ -22,10 +22,9 @@ export function deepCopy(state: unknown, { keeps, onCopy }: CopyHooks = {}): unk
     // A state that refers to itself reaches this depth.
     if (depth > LIMITS.messageDepthMax) encodeState(state);
     depth += 1;
-    const result = copyObject(value, copy);
+    const result = copyObject(value, copy) ?? copy(storedFormOf(value, state));
     depth -= 1;
-    if (result === undefined) return copy(storedFormOf(value, state));
-    onCopy?.(result, value);
+    if (isObject(result)) onCopy?.(result, value);
     return result;
   };
   return copy(state);

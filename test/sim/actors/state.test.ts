@@ -79,6 +79,23 @@ describe('the state of an actor', () => {
     expect(await reloaded()).to.deep.include({ notes: [{ text: 'filled in' }] });
   });
 
+  it('rejects a save that would lose the change to a class instance that an earlier save has copied', async () => {
+    class Order {
+      status = 'pending';
+    }
+    const error = await fail(async (wallet) => {
+      const order = new Order();
+      await wallet.save({ cents: 0, notes: [order] });
+      await wallet.save(wallet.state);
+      order.status = 'paid';
+      await wallet.save({ ...wallet.state, notes: [order] });
+      order.status = 'shipped';
+      await wallet.save(wallet.state);
+    });
+    expect(error.message).to.include('change it through actor.state');
+    expect(await reloaded()).to.deep.equal({ cents: 0, notes: [{ status: 'paid' }] });
+  });
+
   it('can be replaced without a save by a JavaScript handler', async () => {
     const empty = { cents: 0, notes: [] };
     await call((wallet) => Object.assign(wallet, { state: empty }).state.notes.push('tea'));
