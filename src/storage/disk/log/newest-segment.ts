@@ -21,13 +21,15 @@ export async function markNewestSegment(files: FileSystem, { sequence, segmentBy
   }
 }
 
-/** @throws LogDamage when the log ends before the marker among `names`, which are the files in `path` */
+/** @throws LogDamage when the log ends before a marker among `names`, the files in `path`. Copying twice leaves two markers. */
 export function checkNewestSegment(path: string, names: readonly string[], last: WriterSegment | undefined): void {
-  const [, sequence = 0, sizeBytes = 0] = MARKER.exec(names.find((each) => MARKER.test(each)) ?? '')?.map(Number) ?? [];
-  const file = `${path}/${segmentName(sequence)}`;
-  if ((last?.header.sequence ?? 0) < sequence) throw new LogDamage(file, 0, 'the newest segment is missing');
-  if (last?.header.sequence === sequence && last.sizeBytes < sizeBytes) {
-    throw new LogDamage(file, last.sizeBytes, `the file ends here, but had ${sizeBytes} bytes`);
+  for (const name of names) {
+    const [, sequence = 0, sizeBytes = 0] = MARKER.exec(name)?.map(Number) ?? [];
+    const file = `${path}/${segmentName(sequence)}`;
+    if ((last?.header.sequence ?? 0) < sequence) throw new LogDamage(file, 0, 'the newest segment is missing');
+    if (last?.header.sequence === sequence && last.sizeBytes < sizeBytes) {
+      throw new LogDamage(file, last.sizeBytes, `the file ends here, but had ${sizeBytes} bytes`);
+    }
   }
 }
 

@@ -184,6 +184,8 @@ describe('storage/disk: inspecting and repairing a log', () => {
     'its newest segment': (dir) => rm(segmentOf(dir, 3)),
     'its two newest segments': (dir) => Promise.all([2, 3].map((sequence) => rm(segmentOf(dir, sequence)))),
     'all its segments': (dir) => Promise.all([1, 2, 3].map((sequence) => rm(segmentOf(dir, sequence)))),
+    'its newest segment, and has an outdated marker too,': (dir) =>
+      Promise.all([rm(segmentOf(dir, 3)), writeFile(join(logOf(dir), 'newest-1-65536'), '')]),
     'the end of a record': (dir) => truncate(segmentOf(dir, 3), LAST_ENTRY + 100),
     'its last records': (dir) => truncate(segmentOf(dir, 3), LAST_ENTRY),
   };
