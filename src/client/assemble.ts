@@ -144,7 +144,6 @@ export function assembleClient(
     shardOwners: new WeakMap(),
     reporter,
     counters: { retries: 0, rescues: 0, hedges: 0, retriesDenied: 0, callsShed: 0 },
-    draining: false,
     closed: false,
   };
   const registry = new WorkerRegistry({

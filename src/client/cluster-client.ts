@@ -16,6 +16,7 @@ import {
   copyInput,
   endCapture,
   failedStream,
+  hasStreamResult,
   type InterceptingCaller,
   type Messages,
   type MethodRef,
@@ -74,7 +75,8 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   private openedMetadata: Metadata | undefined;
   private jobPolls: JobPolls | undefined;
   private interceptedCount = 0;
-  private readonly invoke: ClientInvoke<ClusterCallOptions>;
+  private isDraining = false;
+  private readonly chain: ClientInvoke<ClusterCallOptions>;
   private readonly services = new WeakMap<Service, unknown>();
 
   private constructor(deps: ClusterClientDependencies) {
@@ -88,7 +90,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
       this.interceptedCount += change;
     };
     this.lifetime = { clock: deps.env.clock, ended: this.closed.signal, countIntercepted };
-    this.invoke = capturingChain<ClusterCallOptions>(
+    this.chain = capturingChain<ClusterCallOptions>(
       this.lifetime,
       deps.interceptors,
       (request) => this.dispatch(request),
@@ -177,7 +179,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     filter?: string,
     options?: ClusterCallOptions,
   ): Promise<WorkerResult[]> {
-    if (this.env.closed || this.env.draining) throw closedError();
+    if (this.env.closed || this.isDraining) throw closedError();
     const checked = withFilter(options, filter);
     const { router } = this.env;
     const ref = router.advertised(method);
@@ -214,15 +216,15 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   unary(method: MethodRef, input: unknown, options?: ClusterCallOptions): Promise<unknown> {
     if (method.definition.isServedByDirectors === true) return this.callDirectors(method, input, options ?? {});
     const { shardOf } = method.definition;
-    const isIntercepted = this.deps.interceptors.length > 0;
-    if (isIntercepted && shardOf === undefined) {
+    const skipsChain = this.deps.interceptors.length === 0 && !this.isDraining;
+    if (!skipsChain && shardOf === undefined) {
       return this.invoke({ method, input, options: options ?? {} }) as Promise<unknown>;
     }
     try {
       let checked = options === undefined ? undefined : CALL_OPTIONS.read(options);
       if (shardOf !== undefined) checked = withShard(shardOf, input, checked);
-      if (isIntercepted) return this.invoke({ method, input, options: checked ?? {} }) as Promise<unknown>;
-      return this.startUnary(method, input, checked);
+      if (skipsChain) return this.startUnary(method, input, checked);
+      return this.invoke({ method, input, options: checked ?? {} }) as Promise<unknown>;
     } catch (error) {
       return Promise.reject(operationErrorFrom(error));
     }
@@ -263,7 +265,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   async drain(options?: DrainOptions): Promise<boolean> {
     const { clock, workers, waiting } = this.env;
     const endMs = clock.nowMs() + drainTimeoutMs(options);
-    this.env.draining = true;
+    this.isDraining = true;
     const isBusy = (): boolean => workers.outstanding() > 0 || waiting.size > 0 || this.interceptedCount > 0;
     while (isBusy() && clock.nowMs() < endMs) await pause(clock, DRAIN_POLL_MS);
     const idle = !isBusy();
@@ -332,6 +334,11 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     return advertisedBy(last?.record, method) ?? { name: method, definition: UNADVERTISED };
   }
 
+  /** Makes a new call of a worker. A drain rejects it before the interceptors, so that the calls in them can continue. */
+  private invoke(request: ClientRequest<ClusterCallOptions>): Promise<unknown> | AsyncIterable<unknown> {
+    return this.isDraining ? ownStream(this.lifetime, request, rejectAsClosed) : this.chain(request);
+  }
+
   /** Starts a call of any kind. With interceptors, this is what the last of them calls. */
   private dispatch(request: ClientRequest<ClusterCallOptions>): Promise<unknown> | AsyncIterable<unknown> {
     const { method, input, options } = request;
@@ -359,7 +366,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
       return this.jobPolls.wait(input as PollRequest, options);
     }
     if (!method.name.endsWith('.submit')) return this.director.leader(method, input, options);
-    return this.invoke({ method, input, options }) as Promise<unknown>;
+    return this.chain({ method, input, options }) as Promise<unknown>;
   }
 
   private async queryDirector(method: MethodRef, options: ClusterCallOptions | undefined): Promise<unknown> {
@@ -373,6 +380,11 @@ function withFilter(options: ClusterCallOptions | undefined, filter: string | un
   const checked = CALL_OPTIONS.read(options);
   if (filter === undefined || filter === null) return checked;
   return Object.assign(checked, { filter: CALL_OPTIONS.argument('filter', filter) });
+}
+
+function rejectAsClosed({ method }: ClientRequest): Promise<unknown> | AsyncIterable<unknown> {
+  const error = operationErrorFrom(closedError());
+  return hasStreamResult(method.definition.kind) ? failedStream(error) : Promise.reject(error);
 }
 
 function isWorkerUnary({ definition }: MethodRef): boolean {

@@ -81,7 +81,7 @@ export class ContextClient implements Caller<ClusterCallOptions> {
     );
   }
 
-  /** Calls a unary method at every worker that serves it and matches, as `ClusterClient.callAllWorkers`. */
+  /** Calls a unary method at every worker of its service that matches, as `ClusterClient.callAllWorkers`. */
   async callAllWorkers(
     method: string,
     input: unknown,

@@ -95,17 +95,12 @@ export class CallLoop implements CallView {
   }
 
   /**
-   * Starts a call that has made no attempt. A draining client lets only the calls continue that have started.
+   * Starts a call that has made no attempt.
    *
    * @param picked the result of {@link pickFirst}
    */
   start(picked?: RemoteWorker): void {
-    this.take(this.env.draining ? closedError() : picked);
-  }
-
-  /** Like {@link start}, for a call that the client has accepted earlier, and that a drain therefore waits for. */
-  proceed(): void {
-    this.take(undefined);
+    this.take(picked);
   }
 
   /**

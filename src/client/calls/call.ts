@@ -107,7 +107,7 @@ export class ClusterCall implements Settle, UnaryAttempt, AttemptHandler {
     const { env, options } = this;
     let worker: RemoteWorker | undefined;
     try {
-      if (!env.closed && !env.draining) worker = pickFirst(env, this.method, options);
+      if (!env.closed) worker = pickFirst(env, this.method, options);
     } catch (error) {
       this.fail(error);
       return;

@@ -43,8 +43,6 @@ export interface CallEnvironment {
   readonly shardOwners: WeakMap<object, (NodeId | undefined)[]>;
   /** Reports failures that only this client can observe to the director. */
   readonly reporter: ClientReporter;
-  /** New calls are rejected, and in-flight calls continue. */
-  draining: boolean;
   closed: boolean;
 }
 

@@ -1,5 +1,4 @@
 import {
-  asOperationError,
   atCaller,
   eitherSignal,
   type FlotillaError,
@@ -29,7 +28,6 @@ import { deadlineOf } from './deadline.js';
 import type { CallEnvironment } from './environment.js';
 import { recordFailure, recordSuccess } from './outcomes.js';
 import { StreamDuration } from './stream-duration.js';
-import { closedError } from './waiting-calls.js';
 
 type StreamRequest = ClientRequest<ClusterCallOptions>;
 
@@ -47,7 +45,6 @@ export async function streamReply(env: CallEnvironment, request: StreamRequest):
 }
 
 async function startUpload(env: CallEnvironment, given: StreamRequest): Promise<unknown> {
-  if (env.draining) throw asOperationError(closedError());
   const timeoutMs = env.classTimeoutsMs[given.options.priority ?? 'data'];
   const request = { method: given.method, input: given.input, options: withStallLimit(given.options, timeoutMs) };
   const bytesMax = bufferLimitOf(env, request.method);
@@ -57,7 +54,7 @@ async function startUpload(env: CallEnvironment, given: StreamRequest): Promise<
 
 async function upload(env: CallEnvironment, request: StreamRequest, defaultTimeoutMs: number): Promise<unknown> {
   const stream = new StreamAttempts(env, request, defaultTimeoutMs);
-  stream.loop.proceed();
+  stream.loop.start();
   for (;;) {
     const worker = await stream.next;
     if (!(worker instanceof RemoteWorker)) throw atCaller(worker, upload);

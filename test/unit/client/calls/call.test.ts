@@ -96,6 +96,23 @@ describe('a call of a cluster client', () => {
     expect(await broadcast).to.have.nested.property('[0].error.reason', 'CLOSED');
   });
 
+  it('continues during a drain if it is in an interceptor', async () => {
+    const token = deferred<void>();
+    const cluster = new FakeCluster({
+      workers: 1,
+      interceptors: [(next) => (request) => token.promise.then(() => next(request))],
+    });
+    const result = cluster.client.unary(GET, {});
+    const drained = cluster.client.drain();
+    expect(await errorOf(cluster.client.unary(GET, {}))).to.include({ reason: 'CLOSED', maybeExecuted: false });
+    token.resolve();
+    await cluster.clock.advance(100);
+    cluster.holder().answer('value');
+    await cluster.clock.advance(100);
+    expect(await result).to.equal('value');
+    expect(await drained).to.equal(true);
+  });
+
   it('is awaited by drain while an interceptor has its reply', async () => {
     const logged = deferred<void>();
     const cluster = new FakeCluster({
