@@ -315,8 +315,8 @@ export interface CallContext {
   /** The `fairnessKey` that the caller claims. Calls of other methods that are made with this context inherit it. */
   readonly fairnessKey?: string | undefined;
   /**
-   * Sets a header of the reply or error. Call it before the first message of the reply. Each `set-cookie` is kept; other names
-   * keep their last value.
+   * Sets a header of the reply or error. After a stream's first message, it fails the call with `OUTPUT_INVALID`. Each
+   * `set-cookie` is kept; other names keep their last value.
    */
   setHeader(name: string, value: string): void;
   /** The remaining time in whole milliseconds, or `undefined` without a deadline. Once it is 0, a call with it as `timeoutMs` fails. */

@@ -519,13 +519,16 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     }
   }
 
-  /** Call it before each message and at the end. Only the first call writes the headers. */
+  /** Call it before each message and at the end. Only the first call can write headers, so later ones fail the stream. */
   private writeReplyHeaders(call: ServerCall): void {
-    if (this.headersSent) return;
+    const headers = call.replyHeaders;
+    const isLate = this.headersSent;
     this.headersSent = true;
-    if (call.replyHeaders === undefined || this.answered) return;
+    if (headers === undefined || this.answered) return;
+    if (isLate) throw RpcError.of('OUTPUT_INVALID', `header ${Object.keys(headers)} was set after the first message`);
+    call.replyHeaders = undefined;
     const mark = beginFrame(this.stream.out, FRAME.HEADERS, 0, call.callId);
-    writeHeadersOf(this.stream.out, mark, call.replyHeaders);
+    writeHeadersOf(this.stream.out, mark, headers);
     endFrame(this.stream.out, mark);
   }
 
