@@ -54,6 +54,9 @@ async function writeReplies(
     for (;;) {
       const { done, value } = await replies.next();
       exchange.signal.throwIfAborted();
+      if ('set-cookie' in exchange.received && exchange.settings.responseHeaders.includes('set-cookie')) {
+        throw new Rejection('OUTPUT_INVALID', 'a server stream cannot set cookies; use a unary call');
+      }
       if (done === true) break;
       if (!body.write(framing.message(value))) await body.drained();
     }
@@ -61,9 +64,6 @@ async function writeReplies(
     error = exchange.failure(thrown);
   }
   exchange.end();
-  if (exchange.replyHeaders().some(([name]) => name === 'set-cookie')) {
-    exchange.settings.logger.warn({ method: exchange.method }, 'a server stream cannot set cookies; use a unary call');
-  }
   body.end(framing.end(error));
 }
 
