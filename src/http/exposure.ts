@@ -51,6 +51,12 @@ export class Exposure {
     return this.methods.has(name);
   }
 
+  /** The definition for the jobs of one name, without the earlier names under which they would also be looked up. */
+  jobDefinitionOf(name: string): MethodRef['definition'] | undefined {
+    const definition = this.methods.get(name)?.definition;
+    return definition && { ...definition, earlierNames: [] };
+  }
+
   /** Whether the list covers a method, even if no worker serves it. */
   has(name: string): boolean {
     return this.methods.has(name) || this.names.has(name) || this.names.has(name.replace(/\w+$/, '*'));

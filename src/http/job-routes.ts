@@ -61,7 +61,7 @@ export class JobRoutes {
     const token = digest(user, key);
     const { fairnessKey, signal } = exchange.callOptions(headers);
     const submitJob = await this.jobsOf(name);
-    const options = { id: idOf(name, token), fairnessKey, headers, signal };
+    const options = { id: idOf(name, token), inheritedKey: fairnessKey, headers, signal };
     const { id, isDuplicate } = await submitJob(input, options).catch(rejectOversized);
     exchange.release();
     // Relative, because a framework or proxy may have removed a prefix.
@@ -105,7 +105,7 @@ export class JobRoutes {
   }
 
   private async jobsOf(name: string): Promise<JobMethod> {
-    return (await import('../jobs/index.js')).jobs(this.client).method(name);
+    return (await import('../jobs/index.js')).jobs(this.client).methodWith(name, this.exposure.jobDefinitionOf(name));
   }
 }
 

@@ -18,6 +18,7 @@ import { IdConflicts } from './id-conflicts.js';
 import { type Job, JobHandle } from './job.js';
 import { JobNames } from './job-names.js';
 import {
+  BY_NAME,
   type JobListOptions,
   type JobOptions,
   type JobParent,
@@ -70,7 +71,8 @@ export function jobs(client: JobCaller): Jobs {
       ]);
       return Object.fromEntries(methods) as JobClient<M>;
     },
-    method: (name) => jobMethod({ name: String(name), definition: { kind: 'unary' } }, shared),
+    method: (name) => own.methodWith(String(name)),
+    methodWith: (name, definition = BY_NAME) => jobMethod({ name, definition }, shared),
     queues: () => directors.queues({}),
   };
   BY_CLIENT.set(client, own);
@@ -103,6 +105,8 @@ export interface Jobs {
   service<M extends Methods>(service: Service<M>): JobClient<M>;
   /** The jobs of a method by its full name, `service.method`. */
   method(name: string): JobMethod;
+  /** Like `method`, for a caller that may have the definition. @internal */
+  methodWith(name: string, definition?: MethodRef['definition']): JobMethod;
   /** The methods that have jobs or settings and that the client may call. */
   queues(): Promise<readonly JobQueueStatus[]>;
 }
@@ -171,6 +175,7 @@ function jobMethod(ref: MethodRef, { directors, conflicts }: SharedByMethods): J
       signal,
       parent,
       matchBy,
+      inheritedKey = parent?.fairnessKey,
       transaction: given,
       ...defaults
     } = readOptions('submit', options);
@@ -180,7 +185,7 @@ function jobMethod(ref: MethodRef, { directors, conflicts }: SharedByMethods): J
     // A generator may change an input after it has yielded it, so each one is encoded before the next is read.
     const all = Array.from(items, ({ input, ...own }) => {
       hasIds ||= own.id !== undefined;
-      return submissionOf(ref, input, Object.assign({}, defaults, readOptions('job', own)), parent);
+      return submissionOf(ref, input, Object.assign({}, defaults, readOptions('job', own)), inheritedKey);
     });
     const transaction = given && encodeRequest({ command: txnCommandOf(given), origin: 'user', session: undefined });
     const requestId = hasIds ? randomInt(2 ** 32) : undefined;

@@ -69,6 +69,8 @@ export interface SubmitOptions extends JobOptions {
   readonly matchBy?: 'input' | 'id' | undefined;
   /** Ends the wait for the acknowledgement. It does not cancel the job. */
   readonly signal?: AbortSignal | undefined;
+  /** The fairness key of a gateway's user. Like that of a `parent`, it yields to the key of an actor. @internal */
+  readonly inheritedKey?: string | undefined;
 }
 
 /** Conditions, and puts and deletes of single keys without leases. */
@@ -116,7 +118,7 @@ export function submissionOf(
   { name, definition }: MethodRef,
   message: unknown,
   options: JobOptions,
-  parent: JobParent | undefined,
+  inheritedKey: string | undefined,
 ): JobSubmission {
   const input = toBytes(message, 'input');
   if (input.length > LIMITS.jobMessageBytesMax) {
@@ -129,15 +131,17 @@ export function submissionOf(
   const submission: Record<string, unknown> = Object.assign(policy, { id, input });
   if (startAt !== undefined) submission.startAtMs = Math.max(0, startAt.getTime());
   if (Number(policy.delayMs) < 0) submission.delayMs = 0;
-  if (fairnessKey) submission.fairnessKey = fairnessKey;
-  else if (definition.shardOf !== undefined && isRecord(message) && typeof message.key === 'string') {
-    Object.assign(submission, {
-      fairnessKey: message.key.slice(-LIMITS.fairnessKeyCharsMax).replace(/^\p{Cs}/u, ''),
-      isSerial: true,
-    });
-  } else if (parent?.fairnessKey !== undefined) submission.fairnessKey = parent.fairnessKey;
+  if (fairnessKey || inheritedKey !== undefined) submission.fairnessKey = fairnessKey || inheritedKey;
+  if (!fairnessKey && isRecord(message) && typeof message.key === 'string') {
+    const key = message.key.slice(-LIMITS.fairnessKeyCharsMax).replace(/^\p{Cs}/u, '');
+    if (definition.shardOf !== undefined) Object.assign(submission, { fairnessKey: key, isSerial: true });
+    else if (definition === BY_NAME) submission.actorKey = key;
+  }
   return submission as unknown as JobSubmission;
 }
+
+/** The definition of a method of which only the name is known. */
+export const BY_NAME: MethodRef['definition'] = { kind: 'unary' };
 
 /** A version 7 UUID. Neighbouring keys make a large backlog much cheaper to store and to load than random ones. */
 function timeOrderedId(): string {
@@ -175,6 +179,7 @@ const READERS = {
     transaction: OBJECT,
     parent: CONTEXT,
     matchBy: oneOf('input', 'id'),
+    inheritedKey: OPTION.key,
     signal: OPTION.signal,
   }),
   wait: new OptionReader('INPUT_INVALID', { signal: OPTION.signal }),

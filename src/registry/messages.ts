@@ -44,6 +44,7 @@ const methodSchema = v.object({
   queueTimeoutMs: v.exactOptional(v.pipe(v.number(), v.minValue(0))),
   bufferBytesMax: v.exactOptional(v.pipe(countSchema, v.minValue(1))),
   currentName: v.exactOptional(v.pipe(v.string(), v.maxLength(255))),
+  isActor: v.exactOptional(v.boolean()),
 });
 
 export const methodsSchema = v.pipe(v.array(methodSchema), v.maxLength(LIMITS.workerMethodsMax));

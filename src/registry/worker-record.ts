@@ -33,6 +33,8 @@ export interface WorkerMethod {
   readonly bufferBytesMax?: number;
   /** Set if `name` is one of the method's `earlierNames`. */
   readonly currentName?: string;
+  /** Set for the methods of an actor type. */
+  readonly isActor?: boolean;
 }
 
 /** The definition with which a method is called by its name alone. */

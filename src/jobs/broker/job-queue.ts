@@ -40,6 +40,7 @@ export class JobQueue {
   bytes = 0;
   readonly bytesBySubmitter = new Tally();
   lastSequence = 0;
+  hasHadSerialJobs = false;
   readonly retention = new Retention<JobEntry>({
     keepMs: DEFAULT_SETTINGS.keepMs,
     keepCount: DEFAULT_SETTINGS.keepCount,
@@ -78,6 +79,7 @@ export class JobQueue {
     const { state, atMs, claim } = record;
     const { fairnessKey: key, filter = '', priority = 'normal', isSerial = false } = record.policy;
     entry.state = state;
+    this.hasHadSerialJobs ||= isSerial;
     if (hasEnded(state)) this.retention.add(entry, atMs);
     else entry.time = this.heapOf(state)?.add(atMs, entry);
     this.count(entry, record, 1);

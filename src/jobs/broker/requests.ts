@@ -67,6 +67,7 @@ const submission = v.object({
   startAtMs: v.optional(number(0, 2 * YEARS_100_MS)),
   fairnessKey: v.optional(text(LIMITS.fairnessKeyCharsMax)),
   isSerial: v.optional(v.boolean()),
+  actorKey: v.optional(text(LIMITS.fairnessKeyCharsMax)),
   filter: v.optional(text(256)),
   priority: v.optional(v.picklist(JOB_PRIORITIES)),
   attempts: v.optional(number(1, 1_000, true)),

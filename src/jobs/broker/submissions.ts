@@ -139,6 +139,7 @@ export class Submissions {
     const sorted: SortedJobs = { areNew: [], fresh: [], duplicates: { use: [], replace: [], conflict: [] } };
     const inputs = new Map<string, Uint8Array>();
     const isById = matchBy === 'id';
+    const isActor = jobs.some(({ actorKey }) => actorKey !== undefined) && this.isActor(queue);
     for (const submission of jobs) {
       const { id, input } = submission;
       const first = inputs.get(id);
@@ -158,11 +159,18 @@ export class Submissions {
       const decision = duplicate && attempt && duplicates.decide(duplicate, attempt, peer, origin.headers);
       if (job === undefined || decision === 'replace') {
         sorted.areNew.push(true);
-        sorted.fresh.push(this.prepare(queue, submission, origin));
+        sorted.fresh.push(this.prepare(queue, submission, origin, isActor));
       } else sorted.areNew.push(this.isFromSameRequest(job, origin));
       if (duplicate !== undefined) sorted.duplicates[decision ?? 'use'].push(duplicate);
     }
     return sorted;
+  }
+
+  /** Whether a method is an actor's, according to its workers. While it has none, its earlier jobs decide. */
+  private isActor({ method, hasHadSerialJobs }: JobQueue): boolean {
+    const { workers } = this.deps.registry.snapshot();
+    const served = workers.flatMap(({ methods }) => methods.find(({ name }) => name === method) ?? []);
+    return served.length === 0 ? hasHadSerialJobs : served.some(({ isActor }) => isActor);
   }
 
   private isFromSameRequest(job: JobEntry, { requestId }: Origin): boolean {
@@ -199,8 +207,9 @@ export class Submissions {
     );
   }
 
-  private prepare(queue: JobQueue, job: JobSubmission, origin: Origin): NewJob {
-    const { id, input, delayMs = 0, startAtMs = 0, ...policy } = job;
+  private prepare(queue: JobQueue, job: JobSubmission, origin: Origin, isActor: boolean): NewJob {
+    const { id, input, delayMs = 0, startAtMs = 0, actorKey, ...policy } = job;
+    if (isActor && actorKey !== undefined) Object.assign(policy, { fairnessKey: actorKey, isSerial: true });
     const ref = { method: queue.method, id };
     const submittedAtMs = Math.floor(this.deps.clock.wallMs());
     const atMs = Math.ceil(Math.max(submittedAtMs + delayMs, startAtMs));

@@ -139,6 +139,8 @@ export interface JobSubmission extends JobPolicy {
   readonly input: Uint8Array;
   readonly delayMs?: number | undefined;
   readonly startAtMs?: number | undefined;
+  /** From a client that knows only the method's name: the key that orders the job if the method is an actor's. */
+  readonly actorKey?: string | undefined;
 }
 
 export interface ListRequest {
