@@ -84,7 +84,7 @@ export class HandlerOutput {
  * Keeps a stream that a handler has opened from losing its start before the worker reads it. A handler that is a generator opens
  * its streams only when it is read.
  */
-export function startingInMicrotask(kind: MethodKind, handler: UntypedHandler): UntypedHandler {
+export function holdingOutput(kind: MethodKind, handler: UntypedHandler): UntypedHandler {
   if (!hasStreamResult(kind) || typeOf(handler) === 'AsyncGeneratorFunction') return handler;
   if (typeOf(handler) !== 'AsyncFunction') return (input, context) => started(handler(input, context));
   return async (input, context) => {

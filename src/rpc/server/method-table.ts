@@ -22,7 +22,7 @@ import type { Backlog } from './backlog.js';
 import { Batcher, type BatchHost } from './batcher.js';
 import { callOf, contextOf, outputOf, throwIfRevoked } from './call-context.js';
 import { isRejection } from './handler-error.js';
-import { startingInMicrotask } from './handler-output.js';
+import { holdingOutput } from './handler-output.js';
 import type { MethodBacklog } from './method-backlog.js';
 import { MethodCapacity, type MethodSlots, SlotPool } from './method-slots.js';
 import type { ServerOptions } from './options.js';
@@ -98,7 +98,7 @@ export class MethodTable {
         checkBufferLimit(fullName, definition);
         const own = handlers[name] ?? missing(fullName);
         const capacity = capacityOf(definition, slotGroups, own, host);
-        const handler = capacity instanceof Batcher ? capacity.add : startingInMicrotask(definition.kind, own);
+        const handler = capacity instanceof Batcher ? capacity.add : holdingOutput(definition.kind, own);
         const ref = { name: fullName, definition };
         const policy = typeof compression === 'function' ? compression(fullName) : compression;
         const isInternal = service.name.startsWith(INTERNAL_PREFIX);
