@@ -613,7 +613,7 @@ function methodsOf({ service }: Implementation, callsMax: number): WorkerMethod[
       name: methodName(service.name, name),
       kind,
       idempotent: idempotent ?? false,
-      ...definedOnly({ loadShedding, queueTimeoutMs, bufferBytesMax }),
+      ...definedOnly({ loadShedding, queueTimeoutMs, bufferBytesMax, isActor: definition.shardOf && true }),
     };
     // Clients and gauges count calls, not batches.
     const current = isLimited(definition) ? { ...method, concurrency: concurrency * (batch?.sizeMax ?? 1) } : method;

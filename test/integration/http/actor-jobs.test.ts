@@ -57,6 +57,13 @@ describe('the jobs of an actor', () => {
     expect(await last.result()).to.deep.equal([0, 1, 2]);
   });
 
+  it('keep their order by name once a worker has registered', async () => {
+    await listType('served').startWorker();
+    await jobs(client).method('served.add')({ key: 'k', input: 0 });
+    const last = await post(['served.*'], 'served', 1);
+    expect(await last.result()).to.deep.equal([0, 1]);
+  });
+
   it('keep a fairnessKey that is given by name', async () => {
     await jobs(client).service(listType('keyed').type).add({ key: 'k', input: 0 });
     const job = await jobs(client).method('keyed.add')({ key: 'k', input: 1 }, { fairnessKey: 'acme' });
