@@ -5,7 +5,7 @@ import {
   type DeniedCertificate,
   type KeyLimitUse,
 } from '../access/index.js';
-import { OPTION, OptionReader } from '../base/index.js';
+import { OPTION, OptionReader, RpcError } from '../base/index.js';
 import {
   type Caller,
   type CallOptions,
@@ -14,6 +14,7 @@ import {
   type MethodRef,
   methodRef,
 } from '../rpc/index.js';
+import { ClusterService, type ClusterStatus } from './cluster-service.js';
 import {
   DirectorService,
   decodeMembershipReply,
@@ -189,12 +190,29 @@ export class ClusterAdmin {
     await this.ask(READMIT, { fingerprint }, options);
   }
 
-  /** Streams a backup of the user metadata; see `flotilla restore`. */
+  /** Streams a backup of the user metadata and the custom state machines; see `flotilla restore`. */
   backup(options?: Pick<CallOptions, 'signal' | 'timeoutMs'>): AsyncIterable<Uint8Array> {
     try {
-      return this.director.serverStream(BACKUP, {}, OPTIONS.read(options)) as AsyncIterable<Uint8Array>;
+      const checked = OPTIONS.read(options);
+      return this.requireGroups(this.director.serverStream(BACKUP, {}, checked) as AsyncIterable<Uint8Array>, checked);
     } catch (error) {
       return failedStream(error);
+    }
+  }
+
+  /** Rejects a backup of format 1, which holds no groups, from a cluster that runs some. */
+  private async *requireGroups(chunks: AsyncIterable<Uint8Array>, options: RequestOptions): AsyncGenerator<Uint8Array> {
+    let isFirst = true;
+    for await (const chunk of chunks) {
+      if (isFirst && chunk instanceof Uint8Array && Buffer.from(chunk).includes('flotilla-backup 1 ')) {
+        const { groups } = (await this.ask(STATUS, {}, options)) as ClusterStatus;
+        if (groups.some(({ id }) => id !== 0)) {
+          const message = 'the director cannot back up custom state machines; upgrade all directors first';
+          throw RpcError.of('GROUP_UNKNOWN', message);
+        }
+      }
+      isFirst = false;
+      yield chunk;
     }
   }
 
@@ -238,6 +256,7 @@ const DENY = methodRef(AccessService, 'deny');
 const READMIT = methodRef(AccessService, 'readmit');
 const REACH = methodRef(DirectorService, 'reach');
 const CHANGE = methodRef(DirectorService, 'changeMembers');
+const STATUS = methodRef(ClusterService, 'status');
 const BACKUP = methodRef(DirectorService, 'backup');
 const ROTATE = methodRef(DirectorService, 'rotateGossipKeys');
 const ROTATE_TICKETS = methodRef(DirectorService, 'rotateTicketKeys');

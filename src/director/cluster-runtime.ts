@@ -44,22 +44,21 @@ import {
 import {
   ALLOW_ALL,
   CallingPeer,
-  type CallOptions,
   type ChannelPool,
   type Implementation,
-  type MethodRef,
   methodRef,
   type OpenChannel,
 } from '../rpc/index.js';
 import { implementAccess } from './access/handlers.js';
 import { AccessRecords } from './access/records.js';
 import { takeBackup } from './backup/backup.js';
+import { groupSnapshots } from './backup/group-snapshots.js';
 import { ScheduledBackups } from './backup/scheduled-backups.js';
 import { BusyWorkers } from './busy-workers.js';
 import { EventLog } from './dashboard/event-log.js';
 import { DirectorCalls } from './director-calls.js';
 import { DirectorGossip } from './gossip.js';
-import { askForGroup } from './groups/admission.js';
+import { askForGroup, type GroupAdmissionDependencies } from './groups/admission.js';
 import { DirectorGroups, METADATA_GROUP } from './groups/director-groups.js';
 import { JoiningGroups } from './groups/joining-groups.js';
 import { peerNetworkOptions } from './groups/options.js';
@@ -157,7 +156,6 @@ export class ClusterRuntime {
   readonly tuning: GroupTuning;
   readonly joiningGroups: JoiningGroups;
   readonly admission: MemberAdmission;
-  readonly backup: () => AsyncGenerator<Uint8Array>;
   readonly addresses: DirectorAddresses;
   readonly network: PeerNetwork;
   readonly gossip: DirectorGossip;
@@ -246,8 +244,7 @@ export class ClusterRuntime {
     groups.whyAbsent = (id) => this.joiningGroups.whyAbsent(id);
     this.membership = this.makeMembership();
     this.admission = new MemberAdmission({ groups, metadata, records: this.groupRecords, cluster, addresses });
-    const backup = () => takeBackup(metadata, clusterId, clock);
-    this.backup = backup;
+    const backup = () => this.backup();
     const { backups: settings } = deps;
     this.backups = new ScheduledBackups({ node, clusterId, settings, dataDir, backup, metadata, clock, logger });
     this.events = new EventLog({ cluster: this, clock, logger });
@@ -376,6 +373,15 @@ export class ClusterRuntime {
         heartbeatMs,
       }),
     };
+  }
+
+  /** Yields the bytes of a backup. @throws RpcError as `groupSnapshots` */
+  async *backup(): AsyncGenerator<Uint8Array> {
+    const { groups, groupRecords: records, metadata, clusterId } = this;
+    const { clock, logger } = this.deps.runtime;
+    const viewer = groupViewer(this.otherDirectors(), clusterId);
+    const viewsOf = (group: number) => viewer(group, this.deps.ending);
+    yield* takeBackup(metadata, clusterId, clock, await groupSnapshots({ groups, records, viewsOf, clock, logger }));
   }
 
   /** The address of a director as `HOST:PORT`, when it is known. */
@@ -541,11 +547,7 @@ export class ClusterRuntime {
     const { runtime, node, memory, address } = this.deps;
     const { clock, random, logger } = runtime;
     const self = { node, dataId: memory.record.dataId, address: formatAddress(address) };
-    const admission = {
-      others: () => this.otherNodes(),
-      call: (to: NodeId, method: MethodRef, request: unknown, options: CallOptions) =>
-        this.calls.unary(to, method, request, options),
-    };
+    const admission = this.otherDirectors();
     return new JoiningGroups({
       ...this.deps,
       clock,
@@ -557,6 +559,10 @@ export class ClusterRuntime {
       askForGroup: (id, signal) => askForGroup(admission, id, self, signal),
       viewsOf: groupViewer(admission, this.clusterId),
     });
+  }
+
+  private otherDirectors(): GroupAdmissionDependencies {
+    return { others: () => this.otherNodes(), call: (...call) => this.calls.unary(...call) };
   }
 
   private otherNodes(): NodeId[] {

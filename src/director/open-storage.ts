@@ -16,7 +16,7 @@ import {
 } from '../storage/disk/index.js';
 import { MemoryLogStore, MemorySnapshotStore } from '../storage/index.js';
 import { systemCrc32 } from '../system/index.js';
-import { type BackupHeader, bufferSource, openBackup, tryBackup } from './backup/backup.js';
+import { type BackupHeader, bufferSource, inParts, openBackup, tryBackup } from './backup/backup.js';
 import { type DirectorStorage, type DiskSpace, volatileStorage } from './storage.js';
 
 /**
@@ -123,8 +123,9 @@ export async function openDiskStorage(
       },
       initialState: async () => {
         if (!(await files.list()).includes(INITIAL_BACKUP)) return undefined;
-        const { header, checksum, snapshot } = openBackup(await files.read(INITIAL_BACKUP));
-        return { checksum, release: header.release, chunks: () => inParts(snapshot) };
+        const { header, checksum, snapshot, groups: stored } = openBackup(await files.read(INITIAL_BACKUP));
+        const groups = new Map([...stored].map(([id, bytes]) => [id, { snapshot: () => inParts(bytes) }]));
+        return { checksum, release: header.release, chunks: () => inParts(snapshot), groups };
       },
       diskSpace: () => spaceOf(files.path),
       close: async () => {
@@ -149,12 +150,6 @@ function spaceOf(path: string): DiskSpace | undefined {
   }
 }
 
-/** The snapshot reader copies each part, so parts are kept small. */
-async function* inParts(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
-  for (let at = 0; at < bytes.length; at += PART_BYTES) yield bytes.subarray(at, at + PART_BYTES);
-}
-
-const PART_BYTES = 2 ** 20;
 const RECORD = 'node.json';
 const RESUMPTION = 'resumption.json';
 const RECORD_VERSION = 1;

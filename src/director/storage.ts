@@ -34,6 +34,8 @@ export interface InitialState {
   readonly release: string | undefined;
   /** The chunks of a snapshot of the metadata machine. */
   chunks(): AsyncIterable<Uint8Array>;
+  /** The snapshots of the user's groups, by group id. */
+  readonly groups: ReadonlyMap<number, Pick<StateMachine, 'snapshot'>>;
 }
 
 /** Creates storage in memory, for a director whose cluster ends with its process. */

@@ -33,24 +33,24 @@ interface BackupFlags extends ConnectFlags {
 export function addBackup(program: Command, finish: Finish): void {
   const command = program
     .command('backup')
-    .description("Save the users' metadata to a file. The file is written only after the backup has been verified.")
+    .description(
+      'Save the key-value store and the custom state machines to a file, which is written only after it has been verified.',
+    )
     .argument('<FILE>', 'the file to write; an existing one is replaced')
     .addOption(commandTimeoutFlag('the whole backup', 600_000));
   addConnect(command).action((file: string, flags: BackupFlags) => finish(runBackup(file, flags)));
 }
 
 async function runBackup(file: string, flags: BackupFlags): Promise<number> {
-  const { bytes, omitted } = await withDirectors(flags, (directors, answerMs) =>
-    fetchBackup(directors, answerMs, flags.timeout),
-  );
+  const bytes = await withDirectors(flags, (directors, answerMs) => fetchBackup(directors, answerMs, flags.timeout));
   const header = verifyBackup(bytes);
   await writeAtomically(file, bytes);
-  if (flags.json) printJson({ file, sizeBytes: bytes.length, ...header, omittedGroups: omitted });
-  else print(describe(file, bytes.length, header, omitted));
+  if (flags.json) printJson({ file, sizeBytes: bytes.length, ...header });
+  else print(describe(file, bytes.length, header));
   return EXIT_OK;
 }
 
-async function fetchBackup(directors: DirectorClient, answerMs: number, timeoutMs: number) {
+async function fetchBackup(directors: DirectorClient, answerMs: number, timeoutMs: number): Promise<Buffer> {
   const { address, status } = directorFor(await askDirectors(directors, GRACE_MS.any, answerMs), undefined);
   const progress = new ProgressLine();
   const chunks: Uint8Array[] = [];
@@ -67,13 +67,12 @@ async function fetchBackup(directors: DirectorClient, answerMs: number, timeoutM
   } finally {
     progress.end();
   }
-  const omitted = status.groups.filter(({ id }) => id !== 0).map(({ name }) => name);
-  return { bytes: Buffer.concat(chunks, sizeBytes), omitted };
+  return Buffer.concat(chunks, sizeBytes);
 }
 
-function describe(file: string, sizeBytes: number, { revision, clusterId }: BackupHeader, omitted: string[]): string {
-  const note = omitted.length === 0 ? '' : `; it omits the custom state machines ${omitted.join(', ')}`;
-  return `wrote ${file}: ${formatBytes(sizeBytes)}, revision ${revision} of cluster ${clusterId}, verified${note}`;
+function describe(file: string, sizeBytes: number, { revision, clusterId, groupCount }: BackupHeader): string {
+  const groups = groupCount === undefined ? '' : `, custom state machines: ${groupCount}`;
+  return `wrote ${file}: ${formatBytes(sizeBytes)}, revision ${revision} of cluster ${clusterId}${groups}, verified`;
 }
 
 interface RestoreFlags extends CommonFlags, JsonFlags {

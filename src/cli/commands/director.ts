@@ -237,7 +237,7 @@ function addBackupFlags(command: Command): Command {
   return command
     .option(
       '--backup-folder <DIR>',
-      'write scheduled backups of the key-value store to this directory, and verify each; give it to all directors (default: none)',
+      'write scheduled backups to this directory, and verify each; give it to all directors (default: none)',
     )
     .option(
       '--backup-command <COMMAND>',

@@ -88,12 +88,15 @@ export class ClusterFormation {
     const founders = await this.bootstrapping.run();
     const nodes = Object.keys(founders).sort() as NodeId[];
     if (initial !== undefined) await machine.restore(initial.chunks());
-    await bootstrapGroups(this.deps, nodes);
+    const ids = await bootstrapGroups(this.deps, nodes, initial?.groups);
+    const missing = initial === undefined ? [] : ids.filter((id) => id !== METADATA_GROUP && !initial.groups.has(id));
+    if (missing.length > 0)
+      runtime.logger.warn({ groups: missing }, 'the backup lacks these groups, which start empty');
     const member = nodes.indexOf(node) + 1;
     const cluster: ClusterRecord = {
       id: clusterIdOf(founders),
       founders: { ...founders },
-      members: Object.fromEntries(this.groupIds().map((id) => [String(id), member])),
+      members: Object.fromEntries(ids.map((id) => [String(id), member])),
     };
     const addresses = Object.fromEntries([...peers].map(([peer, at]) => [peer, formatAddress(at)]));
     await memory.write({ cluster, addresses });

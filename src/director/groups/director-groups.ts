@@ -128,17 +128,24 @@ export class DirectorGroups {
   }
 }
 
-/** Writes the initial state of every group of a new cluster. Call it again after a crash. */
+/**
+ * Writes the initial state of every group of a new cluster, and returns their ids. Call it again after a crash.
+ *
+ * @param restored the groups of a backup. One that is not in the options is written too, and runs once it is added
+ */
 export async function bootstrapGroups(
   deps: Pick<GroupsDependencies, 'storage' | 'machine' | 'userGroups'> & {
     readonly runtime: Pick<NodeRuntime, 'clock' | 'logger'>;
   },
   founders: readonly NodeId[],
-): Promise<void> {
-  await forEachGroup(allGroups(deps), 'bootstrapped', deps.runtime, async ({ id, machine }) => {
-    const { store, snapshots } = await deps.storage.group(id);
-    await bootstrapGroup(store, snapshots, founders, machine);
+  restored: Iterable<readonly [number, Pick<StateMachine, 'snapshot'>]> = [],
+): Promise<number[]> {
+  const states = new Map([...allGroups(deps).map(({ id, machine }) => [id, machine] as const), ...restored]);
+  await forEachGroup([...states], 'bootstrapped', deps.runtime, async ([id, state]) => {
+    const { store, snapshots } = await deps.storage.group(id as GroupId);
+    await bootstrapGroup(store, snapshots, founders, state);
   });
+  return [...states.keys()];
 }
 
 /**

@@ -12,6 +12,7 @@ import {
   type TxnOp,
   WatchedRecords,
 } from '../../metadata/index.js';
+import type { GroupId } from '../../raft/index.js';
 import { founderClaims } from '../members/member-id-claims.js';
 
 /** Announces that a director was started with a group that has not been bootstrapped. */
@@ -54,6 +55,11 @@ export class GroupRecords {
   bootstrapRecord(group: number): BootstrapRecord | undefined {
     const found = this.watched.records.get(String(group));
     return found?.type === 'founding' ? found : undefined;
+  }
+
+  /** Returns the ids of all groups that were ever bootstrapped. */
+  bootstrapped(): GroupId[] {
+    return [...this.watched.records].flatMap(([id, { type }]) => (type === 'founding' ? [Number(id) as GroupId] : []));
   }
 
   /** Returns the ids of groups that were announced but not yet bootstrapped. */

@@ -27,7 +27,7 @@ export async function bootstrapGroup(
   store: LogStore,
   snapshots: SnapshotStore,
   nodes: readonly NodeId[],
-  machine: StateMachine,
+  machine: Pick<StateMachine, 'snapshot'>,
 ): Promise<void> {
   const { snapshot, hardState } = bootstrap(nodes);
   await onUnused(store, snapshots, snapshot, async () => {

@@ -3,7 +3,10 @@ import { openBackup } from '../../../src/director/backup/backup.js';
 import { decoded } from '../engine/decoded.js';
 
 export function seeds(): Uint8Array[] {
-  return [Buffer.from('flotilla-backup 1 {"clusterId":"cluster","revision":3}\nsnapshot')];
+  return [
+    Buffer.from('flotilla-backup 1 {"clusterId":"cluster","revision":3}\nsnapshot'),
+    Buffer.from('flotilla-backup 2 {"clusterId":"cluster","revision":3,"groupCount":1}\nsnapshot5\0\x01\0\0\0\0\0\x01'),
+  ];
 }
 
 /** Backups can be changed by hand, and get a valid hash then. `metadata-snapshot` tests what follows the header. */

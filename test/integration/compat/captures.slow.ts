@@ -1,11 +1,13 @@
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
+import { restoreBackup } from '../../../src/entries/admin.js';
 import * as api from '../../../src/index.js';
 import { CapturedCluster, type Contents } from '../../compat/captured-cluster.js';
 import { CAPTURES, restoredCapture, unpackedCapture } from '../../compat/captured-files.js';
 import { RELEASES } from '../../compat/releases.js';
 import { readWire, type WireCapture } from '../../compat/wire-formats.js';
+import { temporaryDirectory } from '../../support/certs.js';
 
 function storedIn(name: string): Contents & { readonly commit: string } {
   return JSON.parse(readFileSync(join(CAPTURES, name, 'contents.jsonl'), 'utf8'));
@@ -35,8 +37,9 @@ for (const name of readdirSync(CAPTURES)) {
     });
 
     it('to a backup is fully restored', async () => {
-      // A backup has the metadata, but not the user groups.
-      const expected = { ...stored, groups: {} };
+      // A backup of format 1 has the metadata, but not the user groups.
+      const isFormat1 = readFileSync(join(CAPTURES, name, 'cluster.backup'), 'latin1').startsWith('flotilla-backup 1 ');
+      const expected = isFormat1 ? { ...stored, groups: {} } : stored;
       expect(await contentsOf(await restoredCapture(name), expected)).to.deep.equal(expected);
     });
   });
@@ -55,6 +58,15 @@ for (const name of readdirSync(CAPTURES).filter((each) => existsSync(join(CAPTUR
     });
   });
 }
+
+describe('the captured backup of format 2', () => {
+  it('is fully restored, with its user groups', async () => {
+    const { hex, contents } = JSON.parse(readFileSync(join(CAPTURES, '../formats/backup-2.json'), 'utf8'));
+    const dataDir = temporaryDirectory();
+    await restoreBackup(Buffer.from(hex, 'hex'), dataDir);
+    expect(await contentsOf(dataDir, contents)).to.deep.equal(contents);
+  });
+});
 
 describe('the captures', () => {
   it('include one of each release, written by its commit', () => {

@@ -22,6 +22,7 @@ describe('the storage page', () => {
       ['metadata snapshot', constant('src/metadata/machine/snapshot-records.ts', 'VERSION')],
       ['membership entry', constant('src/raft/core/membership/config-codec.ts', 'VERSION')],
       ['backup', constant('src/director/backup/backup.ts', 'FORMAT')],
+      ['backup', constant('src/director/backup/backup.ts', 'FORMAT_WITH_GROUPS')],
       ['`node.json`', constant('src/director/open-storage.ts', 'RECORD_VERSION')],
       ['`node.json`', constant('src/director/open-storage.ts', 'RECORD_VERSION_WITH_JOURNAL')],
       ['`resumption.json`', constant('src/director/keys/resumption-state.ts', 'VERSION')],

@@ -1,8 +1,16 @@
 import { createHash } from 'node:crypto';
+import { buffer } from 'node:stream/consumers';
 import { crc32 } from 'node:zlib';
 import { expect } from 'chai';
 import { type Clock, type FlotillaError, RpcError } from '../../../../src/base/index.js';
-import { bufferSource, openBackup, takeBackup, tryBackup } from '../../../../src/director/backup/backup.js';
+import {
+  bufferSource,
+  checkBackup,
+  openBackup,
+  takeBackup,
+  tryBackup,
+  verifyBackup,
+} from '../../../../src/director/backup/backup.js';
 import { encodeRequest, type KvCommand, KvMachine, type MetadataStore } from '../../../../src/metadata/index.js';
 import { ALL_KEYS } from '../../../../src/metadata/protocol/key-value.js';
 import type { LogIndex } from '../../../../src/raft/index.js';
@@ -43,6 +51,52 @@ function rejectionOf(bytes: Buffer): string {
   }
   return 'accepted';
 }
+
+/** A backup with the given groups and an empty key-value store. */
+async function backupWith(states: Readonly<Record<number, string>>): Promise<Buffer> {
+  const groups = Object.entries(states).map(([id, text]) => ({ id: Number(id), chunks: once(Buffer.from(text)) }));
+  return await buffer(takeBackup(storeOf(new KvMachine(crc32)), CLUSTER, systemClock, groups));
+}
+
+describe('director: backup with groups', () => {
+  it('has format 1 if there are none', async () => {
+    const bytes = await backupWith({});
+    expect(bytes.toString('latin1')).to.match(/^flotilla-backup 1 /);
+    expect(verifyBackup(bytes)).to.have.all.keys('clusterId', 'revision', 'release');
+  });
+
+  it('holds the snapshot of each, also an empty one', async () => {
+    const states = { 1: 'five', 2: '', 65535: 'last' };
+    const bytes = await backupWith(states);
+    expect(bytes.toString('latin1')).to.match(/^flotilla-backup 2 /);
+    const found = [...openBackup(bytes).groups].map(([id, snapshot]) => [id, snapshot.toString()]);
+    expect(Object.fromEntries(found)).to.deep.equal(states);
+    for (const check of [tryBackup, checkBackup]) {
+      expect(await check(bufferSource(bytes), crc32)).to.include({ groupCount: 3 });
+    }
+  });
+
+  it('is rejected when the snapshot of a group is damaged', async () => {
+    const bytes = await backupWith({ 1: 'five' });
+    bytes.write('nine', bytes.indexOf('five'));
+    expect(rejectionOf(bytes)).to.equal('BACKUP_CORRUPT');
+  });
+
+  it('is rejected when its table was made invalid and its hash recomputed', () => {
+    const rejection = (groupCount: unknown, tableHex: string): string => {
+      const line = `flotilla-backup 2 ${JSON.stringify({ clusterId: 'a', revision: 3, groupCount })}\n`;
+      const content = Buffer.concat([Buffer.from(`${line}state`), Buffer.from(tableHex, 'hex')]);
+      return rejectionOf(Buffer.concat([content, createHash('sha256').update(content).digest()]));
+    };
+    const row = '0001000000000001';
+    expect(rejection(1, row)).to.equal('accepted');
+    for (const count of [-1, 0.5, '1', null, 2, 1_000])
+      expect(rejection(count, row), `${count}`).to.equal('BACKUP_CORRUPT');
+    expect(rejection(2, row + row), 'a group twice').to.equal('BACKUP_CORRUPT');
+    expect(rejection(1, '0000000000000001'), 'group 0').to.equal('BACKUP_CORRUPT');
+    expect(rejection(1, '0001000000000006'), 'too large').to.equal('BACKUP_CORRUPT');
+  });
+});
 
 describe('director: backup', () => {
   it('holds what users stored, the rules and the deny list, and no other record of the cluster', async () => {
