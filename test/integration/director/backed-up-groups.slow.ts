@@ -73,8 +73,8 @@ describe('the custom state machines of a cluster', () => {
       await restored.grow(id, [1, 7]);
       await admin.promoteDirector(id);
     }
+    await restored.write('d1', 1, 'later');
     await restored.of('d1').close();
-    await restored.write('d2', 1, 'later');
     for (const id of ['d2', 'd3']) {
       expect(await restored.read(id, 1)).to.deep.equal(['one', 'later']);
       expect(await restored.read(id, 7)).to.deep.equal(['seven']);
