@@ -112,7 +112,7 @@ function keyedResume(resume: Resume): Resume {
 }
 
 /** Applies a schema to the `input` of a message. The worker checks the key. */
-function keyedSchema(schema: StandardSchemaV1): StandardSchemaV1 {
+function keyedSchema(schema: StandardSchemaV1): StandardSchemaV1 & { partSchema: StandardSchemaV1 } {
   const validate = (message: unknown): ReturnType<StandardSchemaV1['~standard']['validate']> => {
     const { key, input } = (message ?? {}) as Partial<KeyedInput>;
     if (typeof key !== 'string')
@@ -126,8 +126,8 @@ function keyedSchema(schema: StandardSchemaV1): StandardSchemaV1 {
     const result = schema['~standard'].validate(input);
     return isPromise(result) ? result.then(wrap) : wrap(result);
   };
-  // The server chooses by the vendor how to run a schema.
-  return { '~standard': { version: 1, vendor: schema['~standard'].vendor, validate } };
+  // The server chooses by the vendor and `partSchema` how to run a schema.
+  return { '~standard': { version: 1, vendor: schema['~standard'].vendor, validate }, partSchema: schema };
 }
 
 function invalid(message: string): FlotillaError {

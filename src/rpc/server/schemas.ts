@@ -3,6 +3,7 @@ import { promiseHooks } from 'node:v8';
 import { isPromise, RpcError, schemaMismatch, setOrigin, setRejectedInput } from '../../base/index.js';
 import { describeIssue, plainIssue } from '../schema-issues.js';
 import type { AnyMethod } from '../service.js';
+import { abortEarly, ISSUES_MAX } from './early-abort.js';
 import type { FailedCall, FailureLog } from './failure-log.js';
 import { handlerError } from './handler-error.js';
 import { rejectionDigest } from './input-digest.js';
@@ -22,14 +23,14 @@ export function checkInput(
   number?: number,
 ): unknown {
   if (schema === undefined) return message;
-  const result = boundCopies(message, () => validate(schema, message, number !== undefined));
+  const result = validateBounded(schema, message, number !== undefined);
   return isPromise(result) ? awaitInput(call, log, result, message) : unwrapInput(result, message, number);
 }
 
 /** @throws RpcError `OUTPUT_INVALID` with `details.issues` */
 export function checkOutput(schema: Schema | undefined, message: unknown): unknown {
   if (schema === undefined) return message;
-  const result = boundCopies(message, () => validate(schema, message, false));
+  const result = validateBounded(schema, message, false);
   return isPromise(result) ? result.then(unwrapOutput) : unwrapOutput(result);
 }
 
@@ -48,6 +49,16 @@ export function runSchema<Result>(schema: Schema, check: () => Result): Result {
     stop();
     for (const promise of promises) promise.catch(() => undefined);
   }
+}
+
+function validateBounded(
+  schema: Schema,
+  message: unknown,
+  mustBeSynchronous: boolean,
+): SchemaResult | Promise<SchemaResult> {
+  return boundCopies(message, (valueCount) =>
+    abortEarly(schema, valueCount, () => validate(schema, message, mustBeSynchronous)),
+  );
 }
 
 /** A zod schema that has turned out to be asynchronous skips the synchronous try, which would run its refinements twice. */
@@ -115,4 +126,3 @@ interface ZodSchema {
 }
 
 const asynchronous = new WeakSet<object>();
-const ISSUES_MAX = 16;
