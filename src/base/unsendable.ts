@@ -34,11 +34,17 @@ function inspectClass(prototype: object): ClassTraits {
   for (let at = prototype; Object.getPrototypeOf(at) !== null; at = Object.getPrototypeOf(at)) chain.push(at);
   const classes = chain.map((at) => at.constructor).filter((type) => typeof type === 'function');
   const traits = {
-    hasPrivateFields: classes.some((type) => PRIVATE_FIELD.test(Function.prototype.toString.call(type))),
+    hasPrivateFields: classes.some((type) => usesPrivateField(Function.prototype.toString.call(type))),
     hasMembers: chain.some((at) => Reflect.ownKeys(at).some((key) => key !== 'constructor')),
   };
   knownClasses.set(prototype, traits);
   return traits;
+}
+
+/** Only the source of a class shows its private fields. Static fields, methods and callbacks hold no data of an instance. */
+function usesPrivateField(source: string): boolean {
+  const declared = new Set(source.match(FIELD_DECLARATION));
+  return (source.match(FIELD_USE) ?? []).some((name) => declared.has(name)) || COMPILED_FIELD_USE.test(source);
 }
 
 type ClassTraits = Readonly<Record<'hasPrivateFields' | 'hasMembers', boolean>>;
@@ -59,10 +65,9 @@ export function withArticle(type: string): string {
   return `${/^[AEIO]/.test(type) ? 'an' : 'a'} ${type}`;
 }
 
-/**
- * Only the source of a class shows its private fields: as `this.#name` that is not called, or as TypeScript compiles that
- * for targets before ES2022.
- */
-const PRIVATE_FIELD = /\bthis\.#[\p{ID_Continue}$]+(?![\p{ID_Continue}$(])|PrivateFieldGet\)?\(this, ?[\w$]+, ?"f"/u;
+const FIELD_DECLARATION = /(?<!\.|\bstatic\s*)#[\p{ID_Continue}$]+(?![\p{ID_Continue}$]|\s*\()/gu;
+const FIELD_USE = /(?<=\.)#[\p{ID_Continue}$]+(?![\p{ID_Continue}$(])/gu;
+/** As TypeScript compiles it for targets before ES2022. */
+const COMPILED_FIELD_USE = /PrivateFieldGet\)?\(this, ?[\w$]+, ?"f"\)/;
 const knownClasses = new WeakMap<object, ClassTraits>();
 const STEPS_SHOWN_MAX = 10;
