@@ -13,10 +13,10 @@ import type { CallOptions } from '../caller.js';
 import { type ClientInvoke, type ClientRequest, hasStreamInput, hasStreamResult } from '../interceptor.js';
 import { iteratorOf } from '../messages/readers.js';
 import { isReopenable } from '../messages/reopenable.js';
-import { hasMethod } from '../messages/source-kinds.js';
+import { hasMethod, isProducer } from '../messages/source-kinds.js';
 import { Upload } from '../messages/upload.js';
 import { INTERNAL_PREFIX } from '../service.js';
-import { isPipelineSource, type Messages, messagesOf, withMessages } from '../stream-input.js';
+import { type Messages, messagesOf, withMessages } from '../stream-input.js';
 import { watchSignals } from './call.js';
 import { CALL_OPTIONS } from './call-options.js';
 
@@ -62,8 +62,7 @@ export function ownStream<Options extends CallOptions>(
 
 /** False for a collection, for a reopenable input, and for one that an outer layer of the call owns. */
 function needsOwner(source: unknown): boolean {
-  const isProducer = hasMethod(source, Symbol.asyncIterator) || hasMethod(source, 'next') || isPipelineSource(source);
-  return isProducer && !isReopenable(source) && !(source instanceof Upload);
+  return isProducer(source) && !isReopenable(source) && !(source instanceof Upload);
 }
 
 /** A stream that throws `error` to its reader. */
@@ -177,7 +176,7 @@ class Replies implements AsyncGenerator<unknown> {
   async return(value?: unknown): Promise<IteratorResult<unknown>> {
     this.isReturned = true;
     if (this.pendingReads > 0) this.owner.cancel();
-    this.owner.end();
+    this.owner.succeed();
     await this.open().return?.();
     return { done: true, value };
   }

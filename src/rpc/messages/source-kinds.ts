@@ -2,6 +2,7 @@
 import type { Interface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { typeOf } from '../../base/index.js';
+import { isPipelineSource } from '../stream-input.js';
 
 export function isNodeStream(value: unknown): value is Readable {
   return hasMethod(value, 'pipe') && hasMethod(value, 'destroy') && hasMethod(value, 'listeners');
@@ -20,6 +21,11 @@ export function isOneShot(value: object): boolean {
   const isStream = (hasMethod(value, 'pipe') && hasMethod(value, 'on')) || isWebStream(value) || isReadline(value);
   const isIteratorOfNode = Object.getPrototypeOf(value) === ASYNC_ITERATOR_PROTOTYPE;
   return isStream || isIteratorOfNode || /^(Async)?Generator$| (Async)?Iterator$|^Iterator Helper$/.test(typeOf(value));
+}
+
+/** Whether a source may hold a resource before it is read, as a stream or a cursor does. */
+export function isProducer(source: unknown): boolean {
+  return hasMethod(source, Symbol.asyncIterator) || hasMethod(source, 'next') || isPipelineSource(source);
 }
 
 export function isCollection(input: unknown): input is Iterable<unknown> {

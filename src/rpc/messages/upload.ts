@@ -1,11 +1,11 @@
 import { LIMITS } from '../../base/index.js';
-import { hasRequest, isPipelineSource, type Messages, messagesOf } from '../stream-input.js';
+import { hasRequest, type Messages, messagesOf } from '../stream-input.js';
 import { capturedBytes, captureMessage, type NamedMethod } from './encoding.js';
 import { MessageQueue } from './queue.js';
 import { END } from './readers.js';
 import { isReopenable } from './reopenable.js';
 import { MessageSource, markUsed, usedError } from './source.js';
-import { hasMethod } from './source-kinds.js';
+import { isProducer } from './source-kinds.js';
 
 /**
  * The one owner of the messages that a program has passed to a call: nothing else holds, reads or closes them. Interceptors and
@@ -40,8 +40,7 @@ export class Upload implements AsyncIterable<unknown> {
     this.messages = messages;
     // Reading the input of a handler would tell its own caller that it can no longer retry.
     const waitsForReader = isReopenable(messages) || messages instanceof MessageQueue;
-    const isAsync = hasMethod(messages, Symbol.asyncIterator) || isPipelineSource(messages);
-    if (isAsync && !waitsForReader) this.open(onError);
+    if (isProducer(messages) && !waitsForReader) this.open(onError);
   }
 
   /**

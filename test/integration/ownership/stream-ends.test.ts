@@ -128,6 +128,25 @@ describe('the ends of a stream', () => {
       });
     }
 
+    it('that is a synchronous cursor is closed if the call finds no worker', async () => {
+      let closed = 0;
+      const cursor: IterableIterator<number> = {
+        next: () => ({ done: false, value: 1 }),
+        return: () => ({ done: true, value: ++closed }),
+        [Symbol.iterator]: () => cursor,
+      };
+      await errorOf(world.run(connect().upload(cursor, { waitForReady: true })));
+      await nextIteration();
+      expect(closed).to.equal(1);
+    });
+
+    it('that starts again for each call can be reused after the reader has left the replies', async () => {
+      const { echo } = serve();
+      const rows = { [Symbol.asyncIterator]: () => Readable.from([1, 2])[Symbol.asyncIterator]() };
+      expect(await world.run(collect(echo(rows), 1))).to.deep.equal([1]);
+      expect(await world.run(collect(echo(rows)))).to.deep.equal([1, 2]);
+    });
+
     it('that is a readline interface is closed with its file', async () => {
       const { upload } = serve({ upload: (inputs) => collect(inputs, 1) });
       for (const options of [{}, ABORTED]) {
