@@ -1,5 +1,8 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect } from 'chai';
+import { z as z4 } from 'zod';
+import { z as z3 } from 'zod3';
+import { z as earlyZ4 } from 'zod3/v4';
 import { RpcError } from '../../../src/base/index.js';
 import { declaredError, unary, withErrors } from '../../../src/index.js';
 import { checkInput, checkOutput } from '../../../src/rpc/server/schemas.js';
@@ -24,21 +27,18 @@ describe('a zod schema with an asynchronous refinement', () => {
 
   it('leaves no rejection unhandled, wherever it runs', async () => {
     const refine = () => Promise.reject(new Error('no database'));
-    // Like zod, it drops the promise of its synchronous try.
-    const validate = () => {
-      void refine();
-      return refine();
-    };
-    const schema = { '~standard': { version: 1 as const, vendor: 'zod', validate } };
+    const schemas = [z3.any().refine(refine), earlyZ4.any().refine(refine), z4.any().refine(refine)];
     const unhandled: unknown[] = [];
     const note = (error: unknown) => unhandled.push(error);
     process.on('unhandledRejection', note);
     try {
-      const checkMessage = (number?: number) => checkInput({} as never, undefined as never, schema, 'a', number);
-      for (const check of [() => checkMessage(), () => checkMessage(1), () => checkOutput(schema, 'a')])
-        expect((await failureOf(check())).message).to.equal('no database');
-      const method = withErrors(unary(), { NOT_FOUND: schema });
-      expect(() => declaredError(method, 'NOT_FOUND', 'no', { details: {} })).to.throw('must be synchronous');
+      for (const schema of schemas) {
+        const checkMessage = (number?: number) => checkInput({} as never, undefined as never, schema, 'a', number);
+        for (const check of [() => checkMessage(), () => checkMessage(1), () => checkOutput(schema, 'a')])
+          expect((await failureOf(check())).message).to.equal('no database');
+        const method = withErrors(unary(), { NOT_FOUND: schema });
+        expect(() => declaredError(method, 'NOT_FOUND', 'no', { details: {} })).to.throw('must be synchronous');
+      }
       await setImmediate();
     } finally {
       process.off('unhandledRejection', note);

@@ -1,6 +1,9 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import { expect } from 'chai';
 import * as v from 'valibot';
+import { z as z4 } from 'zod';
+import { z as z3 } from 'zod3';
+import { z as earlyZ4 } from 'zod3/v4';
 import { defineActor } from '../../../../src/actors/index.js';
 import type { RpcError } from '../../../../src/base/index.js';
 import { unary } from '../../../../src/index.js';
@@ -73,76 +76,46 @@ describe('the violations that a schema collects', () => {
     });
   });
 
-  // zod is no dependency. These schemas call their parts and collect violations as its schemas do.
-  const standard = (validate: (value: unknown) => unknown) => ({ version: 1, vendor: 'zod', validate });
+  // Their types differ, but these tests use only what they have in common.
+  const ZODS = { 'zod 3': z3, 'the first zod 4': earlyZ4, 'zod 4': z4 } as unknown as Record<string, typeof z4>;
+  for (const [name, z] of Object.entries(ZODS)) {
+    describe(`with ${name}`, () => {
+      const Text = z.unknown().refine(isText);
+      const Texts = z.array(Text);
 
-  function zod3(_def: object, _parse: (input: Zod3Input) => { status: string }) {
-    const validate = (data: unknown): object => {
-      const common = { issues: [] };
-      return schema._parse({ data, parent: { common } }).status === 'valid' ? { value: data } : common;
-    };
-    const schema = { _def, _parse, '~standard': standard(validate) };
-    return schema;
-  }
+      it('end early in a large message, wherever its values are', async () => {
+        const cases = [
+          [Texts, listOf(1)],
+          [z.object({ texts: Texts.optional() }), { texts: listOf(1) }],
+          [z.array(Texts), listOf(listOf(1, 100), 100)],
+          [z.record(z.string(), Text), Object.fromEntries(listOf(1).map((item, at) => [`k${at}`, item]))],
+        ] as const;
+        for (const [schema, message] of cases) {
+          checks = 0;
+          expect(await issuesOf(schema, message)).to.not.be.empty;
+          expect(checks).to.be.below(500);
+        }
+      });
 
-  function zod3Union(...tests: ((item: unknown) => boolean)[]) {
-    const options = tests.map((test) =>
-      zod3({ type: v.any() }, ({ data, parent: { common } }) => {
-        for (const item of data as unknown[]) if (!test(item)) common.issues.push({ message: 'wrong item' });
-        return { status: common.issues.length === 0 ? 'valid' : 'aborted' };
-      }),
-    );
-    return zod3({ options }, ({ data, parent }) => {
-      const passes = options.some(
-        ({ _parse }) => _parse({ data, parent: { common: { issues: [] } } }).status === 'valid',
-      );
-      if (!passes) parent.common.issues.push({ message: 'no option' });
-      return { status: passes ? 'valid' : 'aborted' };
+      it('are several in a small message, also after a large one', async () => {
+        await issuesOf(Texts, listOf(1));
+        expect(await issuesOf(Texts, listOf(1, 5))).to.have.length(5);
+        expect(Texts.safeParse(listOf(1)).error?.issues).to.have.length(2_000);
+      });
+
+      it('end one option of a union without failing the others', async () => {
+        const schema = z.union([z.array(z.number()), Texts]);
+        expect(await check(schema, listOf('a'))).to.deep.equal(listOf('a'));
+        expect(checks).to.equal(2_000);
+        expect(await issuesOf(schema, listOf(null))).to.not.be.empty;
+      });
+
+      it('let no refinement see an incomplete value', async () => {
+        const schema = z
+          .object({ texts: Texts })
+          .refine(({ texts }) => expect(texts).to.have.length(2_000).and.not.include(undefined));
+        expect(await issuesOf(schema, { texts: listOf(1) })).to.not.be.empty;
+      });
     });
   }
-
-  function zod4(def: object, run: (payload: Zod4Payload, context: object) => Zod4Payload) {
-    const validate = (value: unknown) => {
-      const { issues } = schema._zod.run({ value, issues: [] }, {});
-      return issues.length === 0 ? { value } : { issues };
-    };
-    const schema = { _zod: { def, run }, '~standard': standard(validate) };
-    return schema;
-  }
-
-  it('end each option of a union of zod 3, without failing the others', async () => {
-    const schema = zod3Union(isText, Number.isInteger);
-    expect(await check(schema, listOf(1))).to.deep.equal(listOf(1));
-    expect(checks).to.equal(17);
-    expect((await issuesOf(schema, listOf(null)))[0]?.message).to.equal('no option');
-  });
-
-  it('end a nested array of zod 4, whose incomplete value then reaches no refinement', async () => {
-    const texts = zod4({ element: v.any() }, (payload) => {
-      for (const item of payload.value as unknown[]) {
-        if (!isText(item)) payload.issues.push({ message: 'wrong item', continue: true });
-      }
-      return payload;
-    });
-    const schema = zod4({ shape: { texts } }, ({ value }, context) => {
-      expect(context).to.deep.equal({ abortEarly: true });
-      const parsed = texts._zod.run({ value: (value as { texts: unknown }).texts, issues: [] }, context);
-      if (parsed.issues.every((issue) => issue.continue)) expect.fail('the refinement has run');
-      return parsed;
-    });
-    const { run } = texts._zod;
-    expect(await issuesOf(schema, { texts: listOf(1) })).to.have.length(16);
-    expect(checks).to.equal(17);
-    expect(texts._zod.run).to.equal(run);
-  });
 });
-
-interface Zod3Input {
-  readonly data: unknown;
-  readonly parent: { readonly common: { readonly issues: object[] } };
-}
-
-interface Zod4Payload {
-  readonly value: unknown;
-  readonly issues: { message: string; continue: boolean }[];
-}
