@@ -1,4 +1,10 @@
-import { FINAL_REJECTION, type ReasonRow, TRANSIENT_REJECTION } from './reason-row.js';
+import type { ReasonRow } from './reason-row.js';
+
+const REJECTION = { maybeExecuted: false, arrived: 'atHandler', againstPeer: false } as const;
+/** A healthy peer's handler rejected the request without executing it, for a transient cause. */
+const TRANSIENT_REJECTION = { ...REJECTION, retryable: true, passing: 'yes' } as const;
+/** The same for a permanent cause. */
+export const FINAL_REJECTION = { ...REJECTION, retryable: false, passing: 'no' } as const;
 
 /** Error reasons of Raft groups and the metadata store. Part of `RPC_REASONS`. */
 export const CONSENSUS_REASONS = {

@@ -4,8 +4,8 @@
  * describes the columns.
  */
 
-import { CONSENSUS_REASONS } from './consensus-reasons.js';
-import { FINAL_REJECTION, type ReasonRow } from './reason-row.js';
+import { CONSENSUS_REASONS, FINAL_REJECTION } from './consensus-reasons.js';
+import type { ReasonRow } from './reason-row.js';
 import { SETUP_REASONS } from './setup-reasons.js';
 
 /** The reasons for which a call can fail. */

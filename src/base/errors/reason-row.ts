@@ -59,9 +59,3 @@ export interface ReasonRow {
   readonly meaning: string;
   readonly remedy: string;
 }
-
-const REJECTION = { maybeExecuted: false, arrived: 'atHandler', againstPeer: false } as const;
-/** A healthy peer's handler rejected the request without executing it, for a transient cause. */
-export const TRANSIENT_REJECTION = { ...REJECTION, retryable: true, passing: 'yes' } as const;
-/** The same for a permanent cause. */
-export const FINAL_REJECTION = { ...REJECTION, retryable: false, passing: 'no' } as const;
