@@ -43,7 +43,7 @@ export function verdictOf(report: LoadReport, parts: ReportParts, limits: readon
   if (failed > 0 && !isLimited('errors')) {
     failures.push(`${formatCount(failed)} of ${formatCount(sent)} ${unit} failed (${percent(failed / sent)}).`);
   } else if (!hasResults(report) && !parts.period.interrupted.aborted) {
-    failures.push(`Nothing was measured, because no ${unit} succeeded in time.`);
+    failures.push(`No ${unit} succeeded in time.`);
   }
   const omissions = cutsOf(report, parts, limits);
   if (unsent > 0 && !isLimited('unsent')) omissions.unshift(unsentProblem(report));
@@ -166,7 +166,7 @@ function measure({ method, metric }: Threshold, figures: CallFigures, parts: Rep
       const own = parts.methods.get(method ?? parts.method);
       if (metric.of === 'gap') return latencyOf(own?.stream?.gaps, metric.percentile);
       if (metric.of === 'first') return latencyOf(own?.stream?.firstMessages, metric.percentile, unsent);
-      if (figures.calls === 0) return undefined;
+      if (figures.calls === 0) return failed > 0 ? `none succeeded, and ${formatCount(failed)} failed` : undefined;
       if (method === undefined) return latencyOf(parts.record.latencies, metric.percentile, unsent);
       // An iteration that was abandoned leaves its call in flight, such as the wait for a job.
       return latencyOf(own?.record.latencies, metric.percentile, parts.record.failed > 0 ? own?.inFlight : 0);

@@ -78,7 +78,7 @@ export async function methodWorkload(method: string, parts: WorkloadParts): Prom
   // A trial call fails immediately if the method rejects this input. It must not use up a call or a line of a file.
   const hasTrial = kind === 'unary' && flags.calls === undefined && flags.inputFile === undefined;
   await waitForConnections(client);
-  if (hasTrial) await client.unary(ref, nextInput(), options);
+  if (hasTrial) await client.unary(ref, nextInput(), options).catch(rejectTrial);
   if (kind === 'unary') return { call: () => client.unary(ref, nextInput(), options), kind };
   const measured = measure(parts);
   const call = async (waitedMs: number): Promise<unknown> => {
@@ -88,6 +88,11 @@ export async function methodWorkload(method: string, parts: WorkloadParts): Prom
     for await (const _ of client[kind](ref, input));
   };
   return { call, kind, methods: measured.methods };
+}
+
+function rejectTrial(thrown: unknown): never {
+  const error = RpcError.from(thrown);
+  throw error.copy({}, `the trial call failed, so the test has not started: ${error.message}`);
 }
 
 /** Writes or reads 1,000 keys round-robin. They have a unique prefix and are deleted at the end. */

@@ -45,7 +45,7 @@ describe('flotilla loadtest', () => {
     expect(await seen()).to.deep.equal([{ a: 1 }, 'é', [3], { a: 1 }, 'é']);
   });
 
-  it('rejects a bad file, script or flag before it makes a call', async () => {
+  it('does not start with a bad file, script or flag, or after a failed trial call', async () => {
     sandbox.file('bad.jsonl', '1\n2\n{a: 3}\n');
     sandbox.file('pretty.json', '{\n  "a": 1\n}\n');
     sandbox.file('empty.jsonl', '\n');
@@ -54,6 +54,7 @@ describe('flotilla loadtest', () => {
       ['app.note --input-file pretty.json', 2, 'pretty.json:1: each line must be one whole JSON value'],
       ['app.note --input-file empty.jsonl', 2, 'empty.jsonl is empty'],
       ['app.note --report missing/report.html', 1, 'missing/report.html cannot be written (ENOENT)'],
+      ['app.nap --input 60000 --timeout 200', 1, '(DEADLINE): the trial call failed, so the test has not started: '],
       ['app.note --messages 2', 2, 'app.note takes one message'],
       ['app.note --threshold gap.p99<1s', 2, 'is for streams'],
       [script('export const answer = 42;'), 1, 'must export the function of one iteration'],

@@ -48,7 +48,12 @@ describe('the report of a load test', () => {
     const report = await simulate({ ratePerSecond: 1 }, () => Promise.reject(new Error('x')), 'errors<=100%');
     for (const value of Object.values(report.latencyMs)) expect(value).to.be.closeTo(0, 0.001);
     expect(report).to.include({ throughput: 0, verdict: 'failed' });
-    expect(report.problems.join()).to.include('Nothing was measured');
+    expect(report.problems.join()).to.include('No calls succeeded');
+  });
+
+  it('gives the failures as the reason why a latency threshold is not met, if no call has succeeded', async () => {
+    const { thresholds } = await simulate({ concurrency: 1, calls: 3 }, () => Promise.reject(new Error('x')), 'p99<1h');
+    expect(thresholds[0]).to.include({ passed: false, measured: 'none succeeded, and 3 failed' });
   });
 });
 
