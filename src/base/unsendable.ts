@@ -1,53 +1,81 @@
 /** The objects whose data no encoder can carry (book: services reference, "Message types"). It also runs in browsers. */
+import { declaresPrivateField } from './private-fields.js';
 import { isError, typeOf } from './realms.js';
 
 /**
  * Names the kind of an object that would lose its data, such as `a promise`; `undefined` if `toJSON` or its enumerable fields
- * have the data. An encoder first handles the types for which it has a form, such as `Date` and `Map`.
+ * have the data. An encoder first handles the types for which it has a form, such as `Date`, or a `Map` without hidden data.
  */
 export function unsendableKind(value: object, type = typeOf(value)): string | undefined {
+  const hidden = hiddenData(value);
+  const instance = hidden && `an instance of ${value.constructor?.name || 'a class'} with ${hidden} and no toJSON()`;
+  if (hidden && isCollection(value)) return hasToJson(value) ? undefined : instance;
   if ('message' in value && isError(value)) return 'an Error';
   if (type === 'Promise') return 'a promise';
-  if (type === 'WeakMap' || type === 'WeakSet') return 'a weak collection';
+  if (['WeakMap', 'WeakSet'].includes(type)) return 'a weak collection';
   if (type === 'String' || type === 'Number' || type === 'Boolean') return `a boxed ${type}`;
   if (Symbol.asyncIterator in value || ('next' in value && Symbol.iterator in value)) return 'an iterator';
-  if ('toJSON' in value && typeof value.toJSON === 'function') return undefined;
+  if (hasToJson(value)) return undefined;
   if (type === 'RegExp' || type === 'ArrayBuffer' || ArrayBuffer.isView(value)) return withArticle(type);
   // A `Blob` or `Headers`, for example.
-  if (type !== 'Object' && Object.keys(value).length === 0) return withArticle(type);
-  const hidden = hiddenData(value);
-  return hidden && `an instance of ${value.constructor?.name || 'a class'} with ${hidden} and no toJSON()`;
+  return type !== 'Object' && Object.keys(value).length === 0 ? withArticle(type) : instance;
 }
 
-/** Describes what shows that an instance has data outside its enumerable fields. */
+export function hasToJson(value: { readonly toJSON?: unknown }): value is { toJSON(): unknown } {
+  return typeof value.toJSON === 'function';
+}
+
+/** Describes the data that an object has outside its own enumerable fields, or an array, `Map` or `Set` outside its items. */
 export function hiddenData(value: object, keys?: readonly string[]): string | undefined {
-  const prototype: object = Object.getPrototypeOf(value) ?? Object.prototype;
-  const { hasPrivateFields, hasMembers } = knownClasses.get(prototype) ?? inspectClass(prototype);
+  const prototype: object | null = Object.getPrototypeOf(value);
+  if (prototype === Object.prototype || prototype === Array.prototype || prototype === null) return undefined;
+  const { hasPrivateFields, hasMembers, isSubclass, defaults } = knownClasses.get(prototype) ?? inspectClass(prototype);
   if (hasPrivateFields) return 'private fields';
+  if (isCollection(value)) {
+    // Names come after indexes. Those of a plain array only annotate it, as for the match of a regular expression.
+    const lastKey = isSubclass ? Object.keys(value).at(-1) : undefined;
+    return lastKey !== undefined && /\D/.test(lastKey) ? `the field ${lastKey}` : undefined;
+  }
+  const inherited = defaults.find((key) => !Object.hasOwn(value, key));
+  if (inherited !== undefined) return `the inherited field ${inherited}`;
   // Without methods and getters, an instance that has no fields is simply empty.
   return hasMembers && (keys ?? Object.keys(value)).length === 0 ? 'no enumerable fields' : undefined;
+}
+
+function isCollection(value: { readonly [Symbol.toStringTag]?: string }): boolean {
+  const tag = value[Symbol.toStringTag];
+  return Array.isArray(value) || tag === 'Map' || tag === 'Set';
 }
 
 function inspectClass(prototype: object): ClassTraits {
   const chain: object[] = [];
   // Stops before `Object.prototype`, of any realm.
-  for (let at = prototype; Object.getPrototypeOf(at) !== null; at = Object.getPrototypeOf(at)) chain.push(at);
+  for (let at = prototype; at !== null && !Object.hasOwn(at, 'isPrototypeOf'); at = Object.getPrototypeOf(at)) {
+    chain.push(at);
+  }
   const classes = chain.map((at) => at.constructor).filter((type) => typeof type === 'function');
   const traits = {
-    hasPrivateFields: classes.some((type) => usesPrivateField(Function.prototype.toString.call(type))),
+    hasPrivateFields: classes.some((type) => declaresPrivateField(Function.prototype.toString.call(type))),
     hasMembers: chain.some((at) => Reflect.ownKeys(at).some((key) => key !== 'constructor')),
+    isSubclass: chain.length > 1,
+    defaults: chain.filter((at) => !Object.hasOwn(at, 'constructor')).flatMap(dataKeys),
   };
   knownClasses.set(prototype, traits);
   return traits;
 }
 
-/** Only the source of a class shows its private fields. Static fields, methods and callbacks hold no data of an instance. */
-function usesPrivateField(source: string): boolean {
-  const declared = new Set(source.match(FIELD_DECLARATION));
-  return (source.match(FIELD_USE) ?? []).some((name) => declared.has(name)) || COMPILED_FIELD_USE.test(source);
+function dataKeys(object: object): string[] {
+  const isData = (value: unknown): boolean => value !== undefined && typeof value !== 'function';
+  return Object.keys(object).filter((key) => isData(Object.getOwnPropertyDescriptor(object, key)?.value));
 }
 
-type ClassTraits = Readonly<Record<'hasPrivateFields' | 'hasMembers', boolean>>;
+interface ClassTraits {
+  readonly hasPrivateFields: boolean;
+  readonly hasMembers: boolean;
+  readonly isSubclass: boolean;
+  /** The fields of prototypes that belong to no class, as in `Object.create(defaults)`. Those of a class are constants. */
+  readonly defaults: readonly string[];
+}
 
 /** The keys and indexes that lead to a value. */
 export type Path = (string | number)[];
@@ -65,9 +93,5 @@ export function withArticle(type: string): string {
   return `${/^[AEIO]/.test(type) ? 'an' : 'a'} ${type}`;
 }
 
-const FIELD_DECLARATION = /(?<!\.|\bstatic\s*)#[\p{ID_Continue}$]+(?![\p{ID_Continue}$]|\s*\()/gu;
-const FIELD_USE = /(?<=\.)#[\p{ID_Continue}$]+(?![\p{ID_Continue}$(])/gu;
-/** As TypeScript compiles it for targets before ES2022. */
-const COMPILED_FIELD_USE = /PrivateFieldGet\)?\(this, ?[\w$]+, ?"f"\)/;
 const knownClasses = new WeakMap<object, ClassTraits>();
 const STEPS_SHOWN_MAX = 10;

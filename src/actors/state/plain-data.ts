@@ -1,6 +1,6 @@
 /** Copies and locks the objects of a state. Plain data is what a message preserves, so copying it needs no encoding. */
 import { types } from 'node:util';
-import { isDate, LIMITS, shallowCopy } from '../../base/index.js';
+import { hiddenData, isDate, LIMITS, shallowCopy } from '../../base/index.js';
 import { decodeState, encodeState } from '../store.js';
 
 interface CopyHooks {
@@ -33,19 +33,14 @@ export function deepCopy(state: unknown, { keeps, onCopy }: CopyHooks = {}): unk
 /** Copies one object, and passes its contents through `copy`. Returns `undefined` if the object is not plain data. */
 export function copyObject(object: object, copy: (item: unknown) => unknown): object | undefined {
   if (Array.isArray(object)) {
+    if (hiddenData(object) !== undefined) return undefined;
     const items: unknown[] = [];
     for (let index = 0; index < object.length; index++) items.push(copy(object[index]));
     return items;
   }
   const prototype: object | null = Object.getPrototypeOf(object);
   if (prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null) {
-    const fields = shallowCopy(object);
-    if (typeof fields.toJSON === 'function') return undefined;
-    for (const key in fields) {
-      const field = fields[key];
-      if (typeof field !== 'string' && typeof field !== 'number') fields[key] = copy(field);
-    }
-    return fields;
+    return copyFields(object, copy);
   }
   if (prototype === Map.prototype) {
     const map = new Map<unknown, unknown>();
@@ -56,6 +51,16 @@ export function copyObject(object: object, copy: (item: unknown) => unknown): ob
   if (isDate(object)) return new Date(object.getTime());
   if (types.isUint8Array(object)) return Buffer.from(object);
   return types.isTypedArray(object) ? Uint8Array.prototype.slice.call(object) : undefined;
+}
+
+function copyFields(object: object, copy: (item: unknown) => unknown): object | undefined {
+  const fields = shallowCopy(object);
+  if (typeof fields.toJSON === 'function' || hiddenData(object) !== undefined) return undefined;
+  for (const key in fields) {
+    const field = fields[key];
+    if (typeof field !== 'string' && typeof field !== 'number') fields[key] = copy(field);
+  }
+  return fields;
 }
 
 function storedFormOf(part: unknown, state: unknown): unknown {

@@ -7,7 +7,7 @@ import { BROWSER_LIMITS } from '../../base/browser-limits.js';
 import { rejectCollidingKeys } from '../../base/hash-flooding.js';
 import { typeOf } from '../../base/realms.js';
 import { objectOf } from '../../base/sparse-objects.js';
-import { type Path, unsendableKind } from '../../base/unsendable.js';
+import { hasToJson, hiddenData, type Path, unsendableKind } from '../../base/unsendable.js';
 
 /** @throws TypeError for a value that no message can hold, such as a function */
 export function stringifyMessage(message: unknown): string {
@@ -43,19 +43,21 @@ function toJsonValue(value: unknown, convert: Convert): unknown {
     return { [`$${type}`]: toBase64(new Uint8Array(buffer, byteOffset, byteLength)) };
   }
   if (type === 'Date') return { $date: (value as Date).toISOString() };
+  return toJsonContainer(value, type, convert);
+}
+
+function toJsonContainer(value: object, type: string, convert: Convert): unknown {
+  if (!['Array', 'Set', 'Map'].includes(type) || hiddenData(value)) {
+    const unsendable = unsendableKind(value, type);
+    if (unsendable !== undefined) throw new TypeError(`${unsendable} cannot be sent`);
+    const json = hasToJson(value) ? value.toJSON() : value;
+    if (json !== value) return toJsonValue(json, convert);
+  }
   if (type === 'Array') return Array.from(value as unknown[], convert);
   if (type === 'Set') return { $set: Array.from(value as Set<unknown>, convert) };
   if (type === 'Map') {
     return { $map: Array.from(value as Map<unknown, unknown>, (entry, at) => entry.map((item) => convert(item, at))) };
   }
-  return toJsonFields(value, type, convert);
-}
-
-function toJsonFields(value: object, type: string, convert: Convert): unknown {
-  const unsendable = unsendableKind(value, type);
-  if (unsendable !== undefined) throw new TypeError(`${unsendable} cannot be sent`);
-  const json: unknown = 'toJSON' in value && typeof value.toJSON === 'function' ? value.toJSON() : value;
-  if (json !== value) return toJsonValue(json, convert);
   const entries = Object.entries(value).filter(([, item]) => item !== undefined);
   const object = convertFields(entries, convert);
   return tagOf(entries) === undefined ? object : { $object: object };

@@ -1,4 +1,4 @@
-import { brandClass, formatPath, type Path, RpcError, unsendableKind } from '../../base/index.js';
+import { brandClass, formatPath, hiddenData, type Path, RpcError, unsendableKind } from '../../base/index.js';
 import { isBytes } from '../../rpc/index.js';
 import { textOfKey } from '../protocol/key-text.js';
 import type { KeyValue } from '../protocol/key-value.js';
@@ -75,7 +75,8 @@ function rejectLosses(value: unknown, path: Path): void {
   const { toJSON } = Object(value) as { toJSON?: unknown };
   const json: unknown = typeof toJSON === 'function' ? toJSON.call(value) : value;
   const isObject = typeof json === 'object' && json !== null;
-  let lost = isObject && !Array.isArray(json) ? unsendableKind(json) : undefined;
+  const isList = Array.isArray(json) && hiddenData(json) === undefined;
+  let lost = isObject && !isList ? unsendableKind(json) : undefined;
   if (typeof json === 'number' && !Number.isFinite(json)) lost = String(json);
   if (lost !== undefined) throw new TypeError(`${formatPath('json', path)} is ${lost}`);
   if (!isObject) return;

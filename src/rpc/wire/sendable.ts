@@ -5,6 +5,7 @@
 
 import {
   formatPath,
+  hiddenData,
   isDate,
   isError,
   LIMITS,
@@ -36,19 +37,23 @@ export function isPlain(value: unknown, depth = 0): boolean {
 }
 
 function isPlainObject(value: object, depth: number): boolean {
-  if (isLiteral(value)) {
-    let count = 0;
-    for (const key in value) {
-      if (key === '__proto__' || !isPlainString(key) || ++count > MAP_16_KEYS_MAX) return false;
-      if (!isPlain((value as Readonly<Record<string, unknown>>)[key], depth)) return false;
-    }
-    return true;
-  }
+  if (isLiteral(value)) return hasPlainFields(value, depth);
   if (Array.isArray(value) && value.constructor === Array) {
     for (let i = 0; i < value.length; i++) if (!isPlain(value[i], depth)) return false;
     return true;
   }
   return value instanceof Uint8Array || (isDate(value) && isOfThisRealm(value) && !Number.isNaN(value.getTime()));
+}
+
+function hasPlainFields(value: object, depth: number): boolean {
+  let count = 0;
+  for (const key in value) {
+    // biome-ignore lint/suspicious/noPrototypeBuiltins: in this loop, V8 removes the call, but not one of `Object.hasOwn`
+    if (!Object.prototype.hasOwnProperty.call(value, key)) return false;
+    if (key === '__proto__' || !isPlainString(key) || ++count > MAP_16_KEYS_MAX) return false;
+    if (!isPlain((value as Readonly<Record<string, unknown>>)[key], depth)) return false;
+  }
+  return true;
 }
 
 /** Whether msgpackr treats an object as if it came from an object literal. */
@@ -133,19 +138,21 @@ export class Translation {
   }
 
   private copyObject(value: object): unknown {
-    if (Array.isArray(value)) return this.copyList(value);
+    if (Array.isArray(value) && hiddenData(value) === undefined) return this.copyList(value);
     if (ArrayBuffer.isView(value)) this.binaryBytes += value.byteLength;
     if (isBytes(value)) return new Uint8Array(value.buffer, value.byteOffset, value.length);
     if (isDate(value)) return this.copyDate(value);
     const type = typeOf(value);
-    if (type === 'Set') return this.copySet(value as ReadonlySet<unknown>);
+    if (type === 'Set' && hiddenData(value) === undefined) return this.copySet(value as ReadonlySet<unknown>);
     if (ArrayBuffer.isView(value)) return this.copyView(value, type);
-    const unsendable = type === 'Map' ? undefined : unsendableKind(value, type);
+    const unsendable = type === 'Map' && hiddenData(value) === undefined ? undefined : unsendableKind(value, type);
     if (unsendable !== undefined) throw this.unsendable(unsendable);
     if ('toJSON' in value && typeof value.toJSON === 'function') {
       const json: unknown = value.toJSON();
       if (json !== value) return this.copy(json);
     }
+    if (Array.isArray(value)) return this.copyList(value);
+    if (type === 'Set') return this.copySet(value as ReadonlySet<unknown>);
     if (type === 'Map') return this.copyMap(value as ReadonlyMap<unknown, unknown>);
     return this.copyFields(value as Readonly<Record<string, unknown>>);
   }

@@ -104,7 +104,9 @@ export class References {
     if (value instanceof MetadataEntry) return { kind: 'entry', bytes: toWire({ ...value }, 'entry') };
     if (typeof value === 'function') return { kind: 'function', id: this.expose(value) };
     if (types.isPromise(value)) return this.exposePromise(value);
-    if (this.other.isMain) return this.share(value);
+    // A proxy of a collection would have asynchronous methods, so that `has` would always seem true.
+    const isCollection = Array.isArray(value) || types.isMap(value) || types.isSet(value);
+    if (this.other.isMain) return isCollection ? undefined : this.share(value);
     if (isReopenable(value)) return { kind: 'reopenable', id: this.expose(() => this.openInput(value)) };
     if (Symbol.asyncIterator in value) {
       return { kind: 'stream', id: this.expose((value as AsyncIterable<unknown>)[Symbol.asyncIterator]()) };

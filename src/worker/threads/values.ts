@@ -10,6 +10,7 @@ import {
   type ErrorOrigin,
   FlotillaError,
   fieldOf,
+  hiddenData,
   isError,
   isOperationError,
   isSparse,
@@ -96,7 +97,7 @@ export function smallJson(root: unknown): string | undefined {
     if (leftChars < 0) return false;
     if (typeof value === 'number') return Number.isFinite(value) && !Object.is(value, -0);
     if (typeof value === 'string' || typeof value === 'boolean' || value === null) return true;
-    if (typeof value !== 'object' || 'toJSON' in value) return false;
+    if (typeof value !== 'object' || 'toJSON' in value || hiddenData(value) !== undefined) return false;
     // Unlike `every`, this visits the holes of an array.
     if (Array.isArray(value)) return value.findIndex((item) => !fits(item)) === -1;
     return !types.isProxy(value) && isPlainObject(value) && Object.values(value).every(fits);
@@ -107,8 +108,10 @@ export function smallJson(root: unknown): string | undefined {
 /** Whether structured cloning reproduces the object, if it reproduces the items. */
 export function isData(value: object | symbol): boolean {
   if (typeof value !== 'object') return false;
-  if (Array.isArray(value) || isPlainObject(value)) return true;
-  return types.isMap(value) || types.isSet(value) || types.isDate(value) || types.isAnyArrayBuffer(value);
+  if (Array.isArray(value) || isPlainObject(value) || types.isMap(value) || types.isSet(value)) {
+    return hiddenData(value) === undefined;
+  }
+  return types.isDate(value) || types.isAnyArrayBuffer(value);
 }
 
 function isPlainObject(value: object): boolean {
