@@ -1,6 +1,7 @@
 import { AsyncResource } from 'node:async_hooks';
 import { types } from 'node:util';
 import { operationError, RpcError } from '../../base/index.js';
+import { copyWithin } from './copy.js';
 import { END, iteratorOf } from './readers.js';
 import { hasMethod, isNodeStream, isOneShot } from './source-kinds.js';
 
@@ -15,8 +16,8 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
   private readonly isGenerator: boolean;
   /** The value that a handler's generator returns is its last message. An interceptor's `for await` would drop it otherwise. */
   private expectsReturnedValue = false;
-  /** The read that {@link start} has begun, until the reader takes it. */
-  private firstRead: Read | undefined;
+  /** The reads that {@link start} has begun, until the reader takes them. */
+  private readonly earlyReads: Read[] = [];
   private isStarted: boolean;
   /** Whether the iterator has ended by itself, after which its `return` must not be called. */
   private hasEnded = false;
@@ -73,19 +74,20 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
     return this.closing !== undefined || this.hasEnded;
   }
 
-  /** Requests the first message now, because a generator or another wrapper attaches to its own source only then. */
+  /**
+   * Reads the first messages now, because a generator or another wrapper attaches to its own source only when it is read, and
+   * may yield a header before that.
+   */
   start(): void {
     if (this.isStarted) return;
-    this.firstRead = this.next();
-    this.firstRead.catch(this.onError);
+    this.isStarted = true;
+    this.readEarly({ messages: EARLY_MESSAGES_MAX, bytes: EARLY_BYTES_MAX }).catch(this.onError);
   }
 
   next(): Read {
     if (this.closing !== undefined) return this.end(END);
-    const { firstRead } = this;
-    this.firstRead = undefined;
     this.isStarted = true;
-    return firstRead ?? (this.expectsReturnedValue ? this.read().then(this.returnedAsMessage) : this.read());
+    return this.earlyReads.shift() ?? this.readMessage();
   }
 
   /** Closes the messages for their reader. Resolves when they have ended. Idempotent. */
@@ -98,13 +100,32 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
 
   /** Like {@link return}, but the reader gets `reason`. It would take an ordinary end for a complete stream. */
   async close(reason?: unknown): Promise<void> {
-    const isComplete = this.hasEnded && this.firstRead === undefined;
+    const isComplete = this.hasEnded && this.earlyReads.length === 0;
     if (this.closing === undefined && !isComplete) this.interruption = { reason };
     await this.return();
   }
 
   [Symbol.asyncIterator](): this {
     return this;
+  }
+
+  private readEarly(budget: { messages: number; bytes: number }): Read {
+    budget.messages -= 1;
+    const read = this.readMessage().then((result) => {
+      if (result.done === true || budget.messages === 0 || this.closing !== undefined) return result;
+      // The producer may reuse its buffer or object for the next message.
+      const value = copyWithin(budget, result.value);
+      if (budget.bytes < 0) return result;
+      // The reader gets an error after the messages that precede it.
+      this.readEarly(budget).catch(() => undefined);
+      return { done: false, value };
+    });
+    this.earlyReads.push(read);
+    return read;
+  }
+
+  private readMessage(): Read {
+    return this.expectsReturnedValue ? this.read().then(this.returnedAsMessage) : this.read();
   }
 
   private read(): Read {
@@ -164,5 +185,8 @@ function claimOnce(source: object): void {
 }
 
 type Read = Promise<IteratorResult<unknown>>;
+
+const EARLY_MESSAGES_MAX = 32;
+const EARLY_BYTES_MAX = 32 * 1024;
 
 const used = new WeakSet<object>();

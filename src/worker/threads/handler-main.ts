@@ -137,6 +137,7 @@ async function* stream(outputs: MessageSource, signal: AbortSignal): AsyncGenera
   tasks += 1;
   try {
     signal.throwIfAborted();
+    outputs.start();
     for (;;) {
       const { done, value } = await outputs.next();
       if (done === true) return;

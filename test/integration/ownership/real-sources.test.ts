@@ -116,6 +116,7 @@ describe('a source with real I/O', () => {
       interceptors: [(next) => (request) => once(child, 'exit').then(() => nextIteration().then(() => next(request)))],
     });
     async function* relay(chunks: AsyncIterable<Uint8Array>) {
+      yield Buffer.alloc(0);
       yield* chunks;
     }
     for (const wrap of [(output: Readable) => output, Readable.from, ReadableStream.from, relay]) {

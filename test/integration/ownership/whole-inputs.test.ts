@@ -38,6 +38,18 @@ async function* wrapped(input: unknown) {
   yield* input as Input;
 }
 
+/** Flows in the next event-loop iteration, as a file or a child process may. */
+function arriving(): Readable {
+  const stream = new PassThrough().on('data', ignore);
+  setImmediate(() => stream.end('abc'));
+  return stream;
+}
+
+async function* withHeader(header: unknown[], input: unknown) {
+  yield* header;
+  yield* input as Input;
+}
+
 function emitLetters<Emitter extends EventEmitter>(emitter: Emitter): Emitter {
   process.nextTick(() => {
     for (const letter of 'abc') emitter.emit('data', letter);
@@ -67,6 +79,10 @@ const EAGER_SOURCES: Record<string, () => unknown> = {
   'a stream from a stream': () => Readable.from(watched()),
   'a generator around a stream': () => wrapped(watched()),
   'a generator around a readline interface': () => wrapped(lines()),
+  'a generator with a header': () => withHeader([''], arriving()),
+  'a generator with many header lines': () => withHeader(Array(31).fill(''), createInterface(arriving())),
+  'a web stream with a header': () => ReadableStream.from(withHeader([Buffer.alloc(0)], arriving())),
+  'a reopenable generator with a header': () => reopenable(() => withHeader(['', ''], arriving())),
   'an iterable around a stream'() {
     const stream = watched();
     return { [Symbol.asyncIterator]: () => wrapped(stream) };
@@ -155,6 +171,40 @@ describe('the whole input', () => {
       expect(textOf(await world.run(collect(connect().load(name))))).to.equal('abc');
     });
   }
+
+  it('arrives from a generator that reuses its message while the call waits', async () => {
+    world.serve(implement(defineService('files', { store: clientStream() }), { store: (input) => collect(input) }));
+    class Row {
+      id = 0;
+    }
+    const bytes = Buffer.alloc(1);
+    const [row, nested] = [new Row(), { rows: [{ id: 0 }] }];
+    const cases: [(id: number) => unknown, (id: number) => unknown][] = [
+      [(id) => bytes.fill(id), (id) => Buffer.of(id)],
+      [(id) => Object.assign(nested.rows[0]!, { id }) && nested, (id) => ({ rows: [{ id }] })],
+      [(id) => [Object.assign(row, { id })], (id) => [{ id }]],
+    ];
+    const ids = Array.from({ length: 40 }, (_, id) => id);
+    for (const [reused, expected] of cases) {
+      async function* input() {
+        for (const id of ids) yield reused(id);
+      }
+      expect(await world.run(connect(slow).store(input()))).to.deep.equal(ids.map(expected));
+    }
+  });
+
+  it('is read ahead by at most 32 messages or 32 KiB while the call has no worker', async () => {
+    const counts: number[] = [];
+    for (const size of [1, 20_000, 40_000]) {
+      let count = 0;
+      async function* endless() {
+        for (count = 1; ; count++) yield Buffer.alloc(size);
+      }
+      await errorOf(world.run(connect().store(endless(), BRIEFLY)));
+      counts.push(count);
+    }
+    expect(counts).to.deep.equal([32, 2, 1]);
+  });
 
   it('arrives from a flowing stream that an async handler returns', async () => {
     world.serve(
