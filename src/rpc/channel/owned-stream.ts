@@ -12,7 +12,7 @@ import {
 import type { CallOptions } from '../caller.js';
 import { type ClientInvoke, type ClientRequest, hasStreamInput, hasStreamResult } from '../interceptor.js';
 import { iteratorOf } from '../messages/readers.js';
-import { isReopenable } from '../messages/reopenable.js';
+import { CheckedReopenable, isReopenable } from '../messages/reopenable.js';
 import { hasMethod, isProducer } from '../messages/source-kinds.js';
 import { Upload } from '../messages/upload.js';
 import { INTERNAL_PREFIX } from '../service.js';
@@ -39,7 +39,12 @@ export function ownStream<Options extends CallOptions>(
   const { method, input } = request;
   const { kind } = method.definition;
   if (kind === 'unary' || method.name.startsWith(INTERNAL_PREFIX)) return start(request);
-  const ownsInput = hasStreamInput(kind) && needsOwner(messagesOf(input));
+  const messages = hasStreamInput(kind) ? messagesOf(input) : undefined;
+  if (isReopenable(messages) && !(messages instanceof CheckedReopenable)) {
+    const checked = withMessages(input, new CheckedReopenable(messages));
+    return ownStream(caller, Object.assign({}, request, { input: checked }), start);
+  }
+  const ownsInput = needsOwner(messages);
   const hasOwner = request.options?.ownerSignal !== undefined;
   if (!ownsInput && (hasOwner || kind === 'clientStream')) return start(request);
   const owner = new StreamOwner();

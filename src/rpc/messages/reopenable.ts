@@ -1,5 +1,6 @@
 import { AsyncResource } from 'node:async_hooks';
-import { operationError } from '../../base/index.js';
+import type { Readable } from 'node:stream';
+import { operationError, type RpcError } from '../../base/index.js';
 import { isSource } from '../stream-input.js';
 import { END } from './readers.js';
 import { MessageSource } from './source.js';
@@ -26,11 +27,26 @@ export function reopenable<Message>(
   if (typeof open !== 'function') {
     throw operationError('INPUT_INVALID', 'reopenable needs a function that opens the messages');
   }
+  /** The stream that was piped into the previous result. */
+  let upstream: Readable | undefined;
   const openSource = AsyncResource.bind(async () => {
     // A stream starts to flow on the next tick. If it is opened in a microtask, even its promise resolves before that.
     await undefined;
-    const opened = open();
-    return hold(isNodeStream(opened) ? opened : await opened);
+    const used = upstream;
+    const readerCount = used?.listenerCount('data') ?? 0;
+    const opening = open();
+    const opened = isNodeStream(opening) ? opening : await opening;
+    const source = hold(opened);
+    if (used !== undefined && used.listenerCount('data') > readerCount) {
+      void source.close();
+      throw partialError('has piped a stream that was read before');
+    }
+    if (isNodeStream(opened)) {
+      opened.once('unpipe', (stream: Readable) => {
+        upstream = stream;
+      });
+    }
+    return source;
   });
   const input = { [REOPENABLE]: true, [Symbol.asyncIterator]: () => new Reading(openSource) };
   return input as AsyncIterable<Message>;
@@ -38,6 +54,47 @@ export function reopenable<Message>(
 
 export function isReopenable(input: unknown): input is AsyncIterable<unknown> {
   return typeof input === 'object' && input !== null && REOPENABLE in input;
+}
+
+/** A reopenable input during one call. It fails a retry that ends with less data than an earlier attempt has read. */
+export class CheckedReopenable implements AsyncIterable<unknown> {
+  private readonly input: AsyncIterable<unknown>;
+  /** In bytes of chunks, characters of strings, and other messages. */
+  private sizeMax = 0;
+
+  constructor(input: AsyncIterable<unknown>) {
+    this.input = input;
+    Object.assign(this, { [REOPENABLE]: true });
+  }
+
+  [Symbol.asyncIterator](): AsyncIterator<unknown> {
+    const reading = this.input[Symbol.asyncIterator]();
+    const expectedSize = this.sizeMax;
+    let size = 0;
+    let isClosed = false;
+    const check = (result: IteratorResult<unknown>): IteratorResult<unknown> => {
+      if (result.done !== true) size += sizeOf(result.value);
+      else if (size < expectedSize && !isClosed) throw partialError('has returned less data for a retry');
+      this.sizeMax = Math.max(this.sizeMax, size);
+      return result;
+    };
+    return {
+      next: () => reading.next().then(check),
+      async return() {
+        isClosed = true;
+        return (await reading.return?.()) ?? END;
+      },
+    };
+  }
+}
+
+function sizeOf(message: unknown): number {
+  if (ArrayBuffer.isView(message)) return message.byteLength;
+  return typeof message === 'string' ? message.length : 1;
+}
+
+function partialError(problem: string): RpcError {
+  return operationError('INPUT_INVALID', `the function of reopenable ${problem}: open the source inside that function`);
 }
 
 /** One pass over the messages. Unlike a generator, it can be closed while it waits for one. */

@@ -429,6 +429,34 @@ describe('the whole input', () => {
       expect(await outcomeOf(connect(retry).store(reopenable(() => cursor)))).to.equal('INPUT_INVALID');
     });
 
+    it('with a stream that the function of reopenable only wraps', async () => {
+      serve();
+      const wrappers: ((file: Readable) => Input)[] = [
+        (file) => file.map((chunk) => chunk),
+        (file) => file.pipe(new PassThrough({ objectMode: true })),
+        (file) => withHeader(['header'], file),
+      ];
+      for (const wrapper of wrappers) {
+        const file = Readable.from([...'abc']);
+        failAfter = 9;
+        expect(await outcomeOf(connect(retry).store(reopenable(() => wrapper(file))))).to.equal('INPUT_INVALID');
+      }
+    });
+
+    it('with a stream that the function of reopenable pipes again, although most of it is left', async () => {
+      serve();
+      const file = new PassThrough();
+      file.write('a');
+      const refill: ClientInterceptor = (next) => (request) =>
+        Promise.resolve(next(request)).catch(() => {
+          file.end('bcdef');
+          return next(request);
+        });
+      failAfter = 1;
+      const input = reopenable(() => file.pipe(new PassThrough()));
+      expect(await outcomeOf(connect(refill).store(input))).to.equal('INPUT_INVALID');
+    });
+
     it('with the iterator of events.on', async () => {
       serve();
       const [input, files] = [on(emitLetters(new EventEmitter()), 'data'), connect()];
@@ -479,6 +507,14 @@ describe('the whole input', () => {
         expect(await outcomeOf(files.store(input))).to.equal('abc');
       }
     }
+  });
+
+  it('of a reopenable input may be smaller in the next call', async () => {
+    serve();
+    const versions = ['abc', 'a'];
+    const input = reopenable(() => Readable.from(versions.shift()!).pipe(new PassThrough()));
+    const { store } = connect();
+    expect([await outcomeOf(store(input)), await outcomeOf(store(input))]).to.deep.equal(['abc', 'a']);
   });
 
   it('of an iterable that starts again reaches one successful call after another', async () => {

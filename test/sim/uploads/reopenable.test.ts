@@ -48,6 +48,14 @@ describe('an upload with a reopenable input', () => {
     expect((await cluster.run(failed)).message).to.include('an earlier call has used this stream or iterator');
   });
 
+  it('fails if its retry ends with less data than the first attempt has read', async () => {
+    const { cluster, photos, crashRunningWorker } = await photoCluster(2, { idempotent: true });
+    const inputs = [chunks(1, 10), chunks(9, 1)];
+    const failed = errorOf(photos.store({ request: 'a', messages: reopenable(() => inputs.shift()!) }));
+    await crashRunningWorker();
+    expect((await cluster.run(failed)).message).to.include('open the source inside that function');
+  });
+
   it('closes an input that opens after the call has ended', async () => {
     const { cluster, photos } = await photoCluster(1, {});
     const late = stalled();
