@@ -126,8 +126,12 @@ export class RpcError extends Error {
     if (isError(error) && error.name === 'AbortError') {
       return RpcError.of('CANCELLED_BY_CALLER', error.message, { cause: error });
     }
-    return setOrigin(new RpcError('UNKNOWN', messageOf(error), { cause: error }), 'exception');
+    return unknownError(error);
   }
+}
+
+function unknownError(thrown: unknown): RpcError {
+  return setOrigin(new RpcError('UNKNOWN', messageOf(thrown), { cause: thrown }), 'exception');
 }
 
 /**
@@ -159,6 +163,10 @@ export function operationErrorFrom(thrown: unknown): RpcError {
  * stays one. It keeps its identity, or at least its class and properties if it is frozen.
  */
 export function adoptError(thrown: unknown): RpcError {
+  // The operation watches its own signal, so this error comes from another one.
+  if (isError(thrown) && thrown.name === 'AbortError' && !(thrown instanceof RpcError)) {
+    return asOperationError(unknownError(thrown));
+  }
   const error = operationErrorFrom(thrown);
   if (isOperationError(error)) return error;
   return asOperationError(setOrigin(Object.isExtensible(error) ? error : cloneOf(error), originOfThrown(error)));

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { EventEmitter, on, once } from 'node:events';
 import { createReadStream, openSync } from 'node:fs';
 import { createInterface } from 'node:readline';
-import { PassThrough, Readable, Stream } from 'node:stream';
+import { addAbortSignal, PassThrough, Readable, Stream } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { expect } from 'chai';
@@ -333,6 +333,25 @@ describe('the whole input', () => {
     };
     failAfter = 9;
     expect(await outcomeOf(connect((next) => retry(pipe(next))).store(letters()))).to.equal('INPUT_INVALID');
+  });
+
+  it("fails the call as UNKNOWN if it is aborted, unless the signal is also the call's", async () => {
+    serve();
+    for (const files of [connect(), connect(slow), connect(wrap)]) {
+      for (const wrapper of [(input: Input) => input, wrapped]) {
+        for (const waitMs of [0, 100]) {
+          const controller = new AbortController();
+          const { signal } = controller;
+          const open = () => wrapper(addAbortSignal(signal, new PassThrough()));
+          const failures = Promise.all([errorOf(files.store(open())), errorOf(files.store(open(), { signal }))]);
+          if (waitMs > 0) await world.pass(waitMs);
+          controller.abort();
+          const [own, shared] = await world.run(failures);
+          expect([own.code, (own.cause as Error).name]).to.deep.equal(['UNKNOWN', 'AbortError']);
+          expect(shared.reason).to.equal('CANCELLED_BY_CALLER');
+        }
+      }
+    }
   });
 
   it('can be discarded by an interceptor', async () => {
