@@ -29,6 +29,7 @@ interface Source extends Iterable<unknown>, Partial<AsyncIterable<unknown>> {
 /** @throws TypeError if `input` is not iterable, is a locked stream, or was used up by an earlier call */
 export function openInputs(input: unknown): Inputs {
   if (typeof input === 'string') throw new TypeError('a string is one message: pass it in an array');
+  if (input instanceof Uint8Array) throw new TypeError('a Uint8Array is one message: pass it in an array');
   const source = Object(Array.isArray(input) ? input.map(copyOf) : input) as Source;
   if (spent.has(source)) throw new TypeError('an earlier call has read this input: create a new one for each call');
   const isByteStream = hasByteReader(source) || source.readableObjectMode === false;

@@ -6,6 +6,7 @@ import {
   eitherSignal,
   offAbort,
   onAbort,
+  operationError,
   operationErrorFrom,
   RpcError,
 } from '../../base/index.js';
@@ -13,9 +14,9 @@ import type { CallOptions } from '../caller.js';
 import { type ClientInvoke, type ClientRequest, hasStreamInput, hasStreamResult } from '../interceptor.js';
 import { iteratorOf } from '../messages/readers.js';
 import { CheckedReopenable, isReopenable } from '../messages/reopenable.js';
-import { hasMethod, isProducer } from '../messages/source-kinds.js';
+import { BARE_BYTES, hasMethod, isBareBytes, isProducer } from '../messages/source-kinds.js';
 import { Upload } from '../messages/upload.js';
-import { INTERNAL_PREFIX } from '../service.js';
+import { INTERNAL_PREFIX, type MethodKind } from '../service.js';
 import { type Messages, messagesOf, withMessages } from '../stream-input.js';
 import { watchSignals } from './call.js';
 import { CALL_OPTIONS } from './call-options.js';
@@ -44,6 +45,7 @@ export function ownStream<Options extends CallOptions>(
     const checked = withMessages(input, new CheckedReopenable(messages));
     return ownStream(caller, Object.assign({}, request, { input: checked }), start);
   }
+  if (isBareBytes(messages)) return failedCall(kind, operationError('INPUT_INVALID', BARE_BYTES));
   const ownsInput = needsOwner(messages);
   const hasOwner = request.options?.ownerSignal !== undefined;
   if (!ownsInput && (hasOwner || kind === 'clientStream')) return start(request);
@@ -54,7 +56,7 @@ export function ownStream<Options extends CallOptions>(
     owned = Object.assign({}, request, { input: ownedInput, options: owner.begin(request, caller) });
   } catch (error) {
     owner.end();
-    return hasStreamResult(kind) ? failedStream(error) : Promise.reject(operationErrorFrom(error));
+    return failedCall(kind, error);
   }
   try {
     const result = start(owned);
@@ -68,6 +70,10 @@ export function ownStream<Options extends CallOptions>(
 /** False for a collection, for a reopenable input, and for one that an outer layer of the call owns. */
 function needsOwner(source: unknown): boolean {
   return isProducer(source) && !isReopenable(source) && !(source instanceof Upload);
+}
+
+function failedCall(kind: MethodKind, error: unknown): Promise<unknown> | AsyncIterable<unknown> {
+  return hasStreamResult(kind) ? failedStream(error) : Promise.reject(operationErrorFrom(error));
 }
 
 /** A stream that throws `error` to its reader. */

@@ -28,6 +28,13 @@ export function isProducer(source: unknown): boolean {
   return hasMethod(source, Symbol.asyncIterator) || hasMethod(source, 'next') || isPipelineSource(source);
 }
 
+/** Bytes are iterable, but each one would be sent as a number. */
+export function isBareBytes(value: unknown): boolean {
+  return typeOf(value) === 'Uint8Array';
+}
+
+export const BARE_BYTES = 'a Buffer or Uint8Array is not a stream of messages: wrap it, as in [bytes]';
+
 export function isCollection(input: unknown): input is Iterable<unknown> {
   return Array.isArray(input) || typeOf(input) === 'Set';
 }

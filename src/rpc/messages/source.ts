@@ -3,7 +3,7 @@ import { types } from 'node:util';
 import { operationError, RpcError } from '../../base/index.js';
 import { copyWithin } from './copy.js';
 import { END, iteratorOf } from './readers.js';
-import { hasMethod, isNodeStream, isOneShot } from './source-kinds.js';
+import { BARE_BYTES, hasMethod, isBareBytes, isNodeStream, isOneShot } from './source-kinds.js';
 
 /**
  * Reads the messages that an application provides: the input of a call, or the output of a handler. Unlike a `for await` loop,
@@ -62,6 +62,7 @@ export class MessageSource implements AsyncIterableIterator<unknown> {
   }
 
   private static claim(messages: unknown, onError?: (error: unknown) => void): MessageSource {
+    if (isBareBytes(messages)) throw new TypeError(BARE_BYTES);
     claimOnce(Object(messages));
     const source = new MessageSource(messages, onError);
     // An iterable may hand out the same generator each time.

@@ -354,6 +354,22 @@ describe('the whole input', () => {
     }
   });
 
+  it('cannot be bare bytes, which would be sent as numbers', async () => {
+    const bytes = Buffer.from('abc');
+    const load = () => bytes;
+    world.serve(implement(Files, { store, echo: wrapped as never, load }));
+    const files = connect();
+    for (const call of [files.store(bytes), collect(files.echo(new Uint8Array(bytes)))].map(errorOf)) {
+      expect(await world.run(call)).to.include({ reason: 'INPUT_INVALID', maybeExecuted: false });
+    }
+    for (const call of [() => files.store(bytes), () => files.store(reopenable(load))]) {
+      expect((await errorOf(world.run(call()))).message).to.include('[bytes]');
+    }
+    expect((await errorOf(world.run(collect(files.load(''))))).message).to.equal('the handler of files.load failed');
+    const browser = createClient({ url: 'http://localhost', fetch: () => Promise.reject(new Error('offline')) });
+    expect(await failureOf(browser.service(Files).store(bytes))).to.include({ reason: 'INPUT_INVALID' });
+  });
+
   it('can be discarded by an interceptor', async () => {
     const cache: ClientInterceptor = () => (request) =>
       collect(request.input as AsyncIterable<unknown>).then(() => 'cached');
