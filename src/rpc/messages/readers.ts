@@ -3,7 +3,7 @@
  * nothing of a stream, and its `return` closes the stream even if it is unread or quiet.
  */
 import type { Interface } from 'node:readline';
-import { isErrored, isReadable, PassThrough, pipeline, Readable } from 'node:stream';
+import { finished, isErrored, isReadable, PassThrough, pipeline, Readable } from 'node:stream';
 import { LIMITS, operationError, type RpcError, typeOf } from '../../base/index.js';
 import { isPipelineSource } from '../stream-input.js';
 import { hasMethod, isNodeStream, isReadline, isWebStream } from './source-kinds.js';
@@ -14,7 +14,7 @@ import { hasMethod, isNodeStream, isReadline, isWebStream } from './source-kinds
  */
 export function iteratorOf(source: unknown, onError: (error: unknown) => void = ignore): AsyncIterator<unknown> {
   if (isWebStream(source)) return webReader(source, onError);
-  if (isReadline(source)) return lineReader(source, source.input);
+  if (isReadline(source)) return lineReader(source, source.input, onError);
   // The streams of libraries such as `minipass`, `streamx` or `readable-stream` 3 may flow even while they are iterated.
   if (isNodeStream(source)) return streamReader(source.readableDidRead === undefined ? piped(source) : source, onError);
   if (isPipelineSource(source)) {
@@ -86,7 +86,7 @@ function isHttpRequest(stream: Readable): boolean {
 }
 
 /** The interface's own iterator leaves its input open. */
-function lineReader(lines: Interface, input: Readable): AsyncIterator<unknown> {
+function lineReader(lines: Interface, input: Readable, onError: (error: unknown) => void): AsyncIterator<unknown> {
   // The program keeps the terminal, on which it may have read earlier lines and may read further ones.
   const isStdin = Reflect.get(input, 'fd') === 0;
   const close = (): void => {
@@ -101,9 +101,18 @@ function lineReader(lines: Interface, input: Readable): AsyncIterator<unknown> {
     throw missedError();
   }
   const iterator = lines[Symbol.asyncIterator]();
+  const unwatch = finished(input, { writable: false }, (error) => {
+    if (!error) return;
+    onError(error);
+    // The interface passes on the errors of its input, but does not notice one that is destroyed without an error.
+    if (!input.errored && lines.listenerCount('error') > 0) lines.emit('error', error);
+  });
+  lines.once('close', unwatch);
   return {
     next: () => iterator.next(),
     async return() {
+      unwatch();
+      lines.off('close', unwatch);
       close();
       await iterator.return?.();
       return END;

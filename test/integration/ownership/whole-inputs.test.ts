@@ -370,6 +370,21 @@ describe('the whole input', () => {
     expect(await failureOf(browser.service(Files).store(bytes))).to.include({ reason: 'INPUT_INVALID' });
   });
 
+  it('fails the call if it is a readline interface whose input is destroyed, but not after it was closed', async () => {
+    serve();
+    for (const isClosedFirst of [false, true]) {
+      const input = new PassThrough();
+      const reader = createInterface(input);
+      const stored = connect().store(reader);
+      const outcome = stored.catch(({ message }: RpcError) => message);
+      input.write('abc\n');
+      await world.pass(100);
+      if (isClosedFirst) reader.close();
+      input.destroy();
+      expect(await world.run(outcome)).to.equal(isClosedFirst ? 'abc' : 'Premature close');
+    }
+  });
+
   it('can be discarded by an interceptor', async () => {
     const cache: ClientInterceptor = () => (request) =>
       collect(request.input as AsyncIterable<unknown>).then(() => 'cached');
