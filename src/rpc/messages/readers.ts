@@ -174,8 +174,9 @@ async function* asAsync(messages: Iterable<unknown>): AsyncGenerator<unknown> {
 }
 
 function missedError(): RpcError {
-  const cause = "a pipe, a 'data' listener or another reader has taken a part of this stream";
-  return operationError('INPUT_INVALID', `${cause}: pass it on without an await in between`);
+  const problem = 'a part of this stream was dropped or has gone to another reader';
+  const cause = "a child process, readline, a fetch body, a pipe and a 'data' listener do not wait for the call";
+  return operationError('INPUT_INVALID', `${problem}; ${cause}: pass it on without an await in between`);
 }
 
 function ignore(): void {}

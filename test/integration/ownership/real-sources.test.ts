@@ -129,7 +129,7 @@ describe('a source with real I/O', () => {
     const client = await cluster.client();
     const child = spawn('echo', ['abc']);
     await once(child, 'close');
-    expect((await errorOf(client.service(Files).store(child.stdout))).message).to.include('has taken a part');
+    expect((await errorOf(client.service(Files).store(child.stdout))).message).to.include('was dropped');
   });
 
   it('rejects a readline interface that has dropped lines, but not one whose header an iterator has read', async () => {
@@ -138,7 +138,7 @@ describe('a source with real I/O', () => {
     writeFileSync(path, 'a\nb\nc\n');
     const late = createInterface(createReadStream(path));
     await once(late, 'line');
-    expect((await errorOf(storeText(late))).message).to.include('has taken a part');
+    expect((await errorOf(storeText(late))).message).to.include('was dropped');
     const lines = createInterface(createReadStream(path))[Symbol.asyncIterator]();
     await lines.next();
     expect(await storeText(lines)).to.equal('bc');
@@ -151,7 +151,16 @@ describe('a source with real I/O', () => {
     form.set('file', new Blob([content]));
     const file = (await new Response(form).formData()).get('file') as File;
     const digest = createHash('sha256').update(content).digest('hex');
-    for (const input of [file.stream(), new PassThrough().end(content), reopenable(() => file.stream())]) {
+    const converted = [
+      Readable.from(Buffer.from(content), { objectMode: false }),
+      Readable.fromWeb(file.stream().pipeThrough(new TransformStream())),
+    ];
+    for (const input of [
+      file.stream(),
+      new PassThrough().end(content),
+      reopenable(() => file.stream()),
+      ...converted,
+    ]) {
       expect(await hash(input as Readable)).to.equal(digest);
     }
     expect((await errorOf(hash([Buffer.from(content)]))).reason).to.equal('MESSAGE_TOO_LARGE');
