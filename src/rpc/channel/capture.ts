@@ -2,7 +2,7 @@
  * A call sends its input and options as they were when it was made, however long it waits and however often it is
  * retried. Every entry point captures them with the functions of this file.
  */
-import { isDate, isPromise, LIMITS, operationErrorFrom, shallowCopy } from '../../base/index.js';
+import { hiddenData, isDate, isPromise, LIMITS, operationErrorFrom, shallowCopy } from '../../base/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
 import {
   type ClientInterceptor,
@@ -129,7 +129,7 @@ function copyData(value: unknown, copies: Map<object, unknown>, depth: number): 
   if (isTypedArray(value)) return remember(Uint8Array.prototype.slice.call(value));
   if (isDate(value)) return remember(structuredClone(value));
   const prototype: object | null = Object.getPrototypeOf(value);
-  if (Array.isArray(value)) {
+  if (Array.isArray(value) && hiddenData(value) === undefined) {
     const copy = remember(value.slice());
     for (let index = 0; index < copy.length; index++) copy[index] = copyOf(copy[index]);
     return copy;

@@ -6,6 +6,7 @@ import { deepCopy } from '../../../src/actors/state/plain-data.js';
 import { parseMessage, stringifyMessage } from '../../../src/http/browser/json-form.js';
 import { fromBytes, toBytes } from '../../../src/jobs/protocol/messages.js';
 import { bytesOfValue } from '../../../src/metadata/client/entry.js';
+import { copyInput } from '../../../src/rpc/index.js';
 import { DIALECT } from '../../../src/rpc/wire/marks.js';
 import { isData, smallJson } from '../../../src/worker/threads/values.js';
 import { received, sent } from '../rpc/messages/packed/codec.js';
@@ -13,6 +14,7 @@ import { received, sent } from '../rpc/messages/packed/codec.js';
 const ENCODERS: Record<string, (message: object) => unknown> = {
   'the packed format': (message) => received(sent(message)),
   MessagePack: (message) => received(sent(message, DIALECT.TYPED_ARRAYS)),
+  "an interceptor's copy": (message) => received(sent(copyInput('unary', message))),
   'a stored message': (message) => fromBytes(toBytes(message, 'input')),
   'the JSON form': (message) => parseMessage(stringifyMessage(message)),
   'the JSON of a key': (json) => JSON.parse(Buffer.from(bytesOfValue({ json })).toString()),
