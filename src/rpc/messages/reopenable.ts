@@ -1,5 +1,4 @@
 import { AsyncResource } from 'node:async_hooks';
-import type { Readable } from 'node:stream';
 import { operationError, type RpcError } from '../../base/index.js';
 import { isSource } from '../stream-input.js';
 import { END } from './readers.js';
@@ -27,26 +26,21 @@ export function reopenable<Message>(
   if (typeof open !== 'function') {
     throw operationError('INPUT_INVALID', 'reopenable needs a function that opens the messages');
   }
-  /** The stream that was piped into the previous result. */
-  let upstream: Readable | undefined;
+  /** The streams that were piped into earlier results. */
+  const piped = new WeakSet<object>();
   const openSource = AsyncResource.bind(async () => {
     // A stream starts to flow on the next tick. If it is opened in a microtask, even its promise resolves before that.
     await undefined;
-    const used = upstream;
-    const readerCount = used?.listenerCount('data') ?? 0;
     const opening = open();
     const opened = isNodeStream(opening) ? opening : await opening;
-    const source = hold(opened);
-    if (used !== undefined && used.listenerCount('data') > readerCount) {
-      void source.close();
-      throw partialError('has piped a stream that was read before');
-    }
+    // A stream reveals what was piped into it only when it is closed, or just before its end.
     if (isNodeStream(opened)) {
-      opened.once('unpipe', (stream: Readable) => {
-        upstream = stream;
+      opened.once('unpipe', (upstream: object) => {
+        if (piped.has(upstream)) opened.destroy(partialError('has piped a stream that was read before'));
+        piped.add(upstream);
       });
     }
-    return source;
+    return hold(opened);
   });
   const input = { [REOPENABLE]: true, [Symbol.asyncIterator]: () => new Reading(openSource) };
   return input as AsyncIterable<Message>;

@@ -503,7 +503,14 @@ describe('the whole input', () => {
           return next(request);
         });
       failAfter = 1;
-      const input = reopenable(() => file.pipe(new PassThrough()));
+      // Like gzip with a chunk in the thread pool, the first result closes only after the retry has begun.
+      const reopened = new Gate();
+      const destroy = (error: Error | null, done: (error: Error | null) => void) =>
+        void reopened.promise.then(() => done(error));
+      const input = reopenable(() => {
+        if (file.writableEnded) reopened.open();
+        return file.pipe(new PassThrough({ destroy }));
+      });
       expect(await outcomeOf(connect(refill).store(input))).to.equal('INPUT_INVALID');
     });
 
