@@ -18,6 +18,7 @@ import { collect } from '../rpc/world.js';
 
 const Media = defineService('media', {
   feed: serverStream<void, string>(),
+  report: serverStream<void, string>(),
   forward: unary<string, unknown>(),
   crash: unary<void, void>(),
 });
@@ -26,13 +27,20 @@ const store = implement(Store, { put: async (chunks) => (await collect(chunks, 1
 const HANDLERS = `
   import { once } from 'node:events';
   import { createReadStream, writeFileSync } from 'node:fs';
+  import { PassThrough } from 'node:stream';
   import { clientStream, defineService, implement, onRunnerExit, serverStream, unary } from '${new URL('../../../src/index.js', import.meta.url)}';
   const Store = defineService('store', { put: clientStream() });
   onRunnerExit(() => writeFileSync(new URL('torn-down', import.meta.url), ''));
-  export default implement(defineService('media', { feed: serverStream(), forward: unary(), crash: unary() }), {
+  export default implement(defineService('media', { feed: serverStream(), report: serverStream(), forward: unary(), crash: unary() }), {
     async *feed(_, { signal }) {
       yield 'first';
       await once(signal, 'abort');
+    },
+    async *report() {
+      const rows = new PassThrough({ objectMode: true }).on('data', () => {});
+      setImmediate(() => rows.end('row'));
+      yield* ['title', 'columns'];
+      yield* rows;
     },
     async forward(path, { client }) {
       const file = createReadStream(path);
@@ -62,6 +70,11 @@ for (const [where, declare] of [
     it('has the input of its nested call closed, and gets its error', async () => {
       const { forward } = (await cluster.client()).service(Media);
       expect([await forward('/no/such/file'), await forward('/dev/zero')]).to.deep.equal(['ENOENT', 1]);
+    });
+
+    it('sends a flowing stream that follows its header', async () => {
+      const { report } = (await cluster.client()).service(Media);
+      expect(await collect(report())).to.deep.equal(['title', 'columns', 'row']);
     });
 
     it('with a subscriber runs its teardown when a drain times out', async () => {
