@@ -120,7 +120,7 @@ function messagesOf(call: Call, clock: Clock): Messages {
 }
 
 /** Like a file, it is open until it has been read to its end or closed. */
-function openInput({ script, openedInputs }: Call, clock: Clock): AsyncIterableIterator<number> {
+function openInput({ script, openedInputs }: Call, clock: Clock): AsyncIterableIterator<Row> {
   const state = { isClosed: false };
   openedInputs.push(state);
   const messages = paced(script.inputs, script.pauseMs, clock);
@@ -128,16 +128,30 @@ function openInput({ script, openedInputs }: Call, clock: Clock): AsyncIterableI
     async next() {
       const result = await messages.next();
       if (result.done === true) state.isClosed = true;
-      return result;
+      return result.done === true ? result : { value: new Row(result.value) };
     },
-    return() {
+    async return() {
       state.isClosed = true;
-      return messages.return(undefined);
+      await messages.return(undefined);
+      return { done: true, value: undefined };
     },
     [Symbol.asyncIterator]() {
       return this;
     },
   };
+}
+
+/** A call reads plain data ahead, which would take so short an input to its end, and hide that nothing has closed it. */
+class Row {
+  private readonly value: number;
+
+  constructor(value: number) {
+    this.value = value;
+  }
+
+  toJSON(): number {
+    return this.value;
+  }
 }
 
 export async function* paced(messages: readonly number[], pauseMs: number, clock: Clock): AsyncGenerator<number> {
