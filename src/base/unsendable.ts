@@ -12,12 +12,11 @@ export function unsendableKind(value: object, type = typeOf(value)): string | un
   if (hidden && isCollection(value)) return hasToJson(value) ? undefined : instance;
   if ('message' in value && isError(value)) return 'an Error';
   if (type === 'Promise') return 'a promise';
-  if (['WeakMap', 'WeakSet'].includes(type)) return 'a weak collection';
   if (type === 'String' || type === 'Number' || type === 'Boolean') return `a boxed ${type}`;
   if (Symbol.asyncIterator in value || ('next' in value && Symbol.iterator in value)) return 'an iterator';
   if (hasToJson(value)) return undefined;
   if (type === 'RegExp' || type === 'ArrayBuffer' || ArrayBuffer.isView(value)) return withArticle(type);
-  // A `Blob` or `Headers`, for example.
+  // A `Blob`, `Headers` or `WeakMap`, for example.
   return type !== 'Object' && Object.keys(value).length === 0 ? withArticle(type) : instance;
 }
 

@@ -66,7 +66,7 @@ const UNSENDABLE = [
   ['new DataView(new ArrayBuffer(2))', 'a DataView'],
   ['new ArrayBuffer(2)', 'an ArrayBuffer'],
   ['new SharedArrayBuffer(2)', 'a SharedArrayBuffer'],
-  ['new WeakMap()', 'a weak collection'],
+  ['new WeakMap()', 'a WeakMap'],
   ['new WeakRef({})', 'a WeakRef'],
   ['new Number(1)', 'a boxed Number'],
   ['[1].values()', 'an iterator'],

@@ -42,7 +42,7 @@ const REJECTED: Record<string, string> = {
   'Object.create({ retries: 3 })': 'the inherited field retries',
   'Object.assign(Object.create({ a: 1, retries: 3 }), { a: 2 })': 'the inherited field retries',
   'Object.create({ __proto__: null, retries: 3 })': 'the inherited field retries',
-  'new WeakMap': 'a weak collection',
+  'new WeakMap': 'a WeakMap',
   'new WeakRef({})': 'a WeakRef',
   'Promise.resolve()': 'a promise',
   'new Headers({ a: "b" })': 'a Headers',
@@ -55,7 +55,7 @@ const REJECTED: Record<string, string> = {
   'new ArrayBuffer(1)': 'an ArrayBuffer',
   'new DataView(new ArrayBuffer(1))': 'a DataView',
   '[1].values()': 'an iterator',
-  '({ toJSON: () => [new WeakSet][0] })': 'a weak collection',
+  '({ toJSON: () => [new WeakSet][0] })': 'a WeakSet',
 };
 
 const ACCEPTED: Record<string, unknown> = {
