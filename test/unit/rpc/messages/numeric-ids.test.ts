@@ -92,7 +92,7 @@ describe('a Set or Map with many numeric keys', () => {
       failureReport('token', new RpcError('NOT_FOUND', 'unknown ids', { details: new Set(numbers(count)) }), undefined)
         .error.details;
     expect(detailsOf(2_000)).to.have.length(2_000);
-    expect(detailsOf(2_100)).to.equal(undefined);
+    expect(detailsOf(2_100)).to.have.all.keys('omitted');
   });
 
   it('counts 4 values for each number in a large Set', () => {

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { RpcError } from '../../../../src/base/index.js';
+import { createContext } from '../../../../src/rpc/server/call-context.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 import { Pool } from '../../../../src/worker/threads/pool.js';
 
@@ -39,7 +40,7 @@ describe('a pool with more slots than runners', () => {
       const call = {
         startedAtMs: 0,
         deadlineMs: Number.POSITIVE_INFINITY,
-        context: { peer: { fingerprint: 'client' }, connectionCalls: { accessError: () => error } },
+        context: createContext({ peer: { fingerprint: 'client' }, revocation: () => error } as never),
         begin: () => outcomes.push('started'),
         fail: ({ reason }: RpcError) => outcomes.push(reason),
       };
