@@ -2,7 +2,7 @@
 import type { ChildProcess, SpawnOptions } from 'node:child_process';
 import { subscribe } from 'node:diagnostics_channel';
 import { isMainThread, workerData } from 'node:worker_threads';
-import { FlotillaError, isError, messageOrCause, offAbort, onAbort } from '../../base/index.js';
+import { FlotillaError, isError, messageOrCause, offAbort, onAbort, typeOf } from '../../base/index.js';
 import {
   type Implementation,
   implement,
@@ -119,7 +119,12 @@ async function run([, id, method, packed, trace, facts, remainingMs]: CallStart)
     const isStream = kind === 'serverStream' || kind === 'bidiStream';
     // Some streams begin to flow in a microtask.
     const output = isStream && !('then' in Object(result)) ? result : await result;
-    const startStream = (): unknown => started(stream(MessageSource.hold(output), channel.signal));
+    const startStream = (): unknown => {
+      const outputs = MessageSource.hold(output);
+      // Reading ahead would hold back the progress of a handler that computes between its messages.
+      if (typeOf(output) === 'AsyncGenerator' && typeOf(served.handler) !== 'AsyncGeneratorFunction') outputs.start();
+      return started(stream(outputs, channel.signal));
+    };
     if (batch !== undefined && Array.isArray(output)) channel.finishBatch(output);
     else if (isStream) channel.finish('resolve', withinTrace(trace, startStream));
     else channel.finish('resolve', output);
@@ -137,7 +142,6 @@ async function* stream(outputs: MessageSource, signal: AbortSignal): AsyncGenera
   tasks += 1;
   try {
     signal.throwIfAborted();
-    outputs.start();
     for (;;) {
       const { done, value } = await outputs.next();
       if (done === true) return;
