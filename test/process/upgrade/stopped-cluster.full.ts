@@ -92,7 +92,10 @@ async function expectWorkContinues(site: Site, client: ClusterClient, release: s
   }
   const List = await defineList();
   for (const place of PLACES) {
-    expect(await List.at(client, place).add(3)).to.deep.equal(hasFeature(release, 'actors') ? [1, 2, 3] : [3]);
+    // The client may learn of the new worker only after that has reported itself ready.
+    expect(await List.at(client, place).add(3, { waitForReady: true })).to.deep.equal(
+      hasFeature(release, 'actors') ? [1, 2, 3] : [3],
+    );
   }
   await until(() => site.printed('tick ').length > 0);
   await site.ticksUntilNow();
