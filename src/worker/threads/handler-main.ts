@@ -121,8 +121,8 @@ async function run([, id, method, packed, trace, facts, remainingMs]: CallStart)
     const output = isStream && !('then' in Object(result)) ? result : await result;
     const startStream = (): unknown => {
       const outputs = MessageSource.hold(output);
-      // Reading ahead would hold back the progress of a handler that computes between its messages.
-      if (typeOf(output) === 'AsyncGenerator' && typeOf(served.handler) !== 'AsyncGeneratorFunction') outputs.start();
+      // A synchronous generator has no stream behind it, and reading ahead would hold back its progress while it computes.
+      if (typeOf(output) === 'AsyncGenerator') outputs.start();
       return started(stream(outputs, channel.signal));
     };
     if (batch !== undefined && Array.isArray(output)) channel.finishBatch(output);
