@@ -219,7 +219,7 @@ export class ClusterRuntime {
     this.lostWorkers = new LostWorkers(this.registry, clock, group);
     const directory = new DirectorDirectory({ metadata, reconnect: deps.reconnect, clock, random, logger });
     this.directory = directory;
-    this.access = new AccessRecords({ ...deps, metadata, directory, control: deps.access, clock, logger });
+    this.access = new AccessRecords({ ...deps, metadata, control: deps.access, clock, logger });
     const allSupport = (level: number): boolean => this.allSupport(level);
     this.guard = new RequestGuard({ machine, random, allSupport, limits: this.access.limits });
     const user = new CallingPeer(runtime.identity, ALLOW_ALL);
@@ -311,7 +311,6 @@ export class ClusterRuntime {
     void this.publish();
     try {
       await this.metadata.group.readBarrier('linearizable', { timeoutMs });
-      await this.access.inherit();
     } catch (error) {
       const { leader } = this.metadata.group.leadership;
       const why =
@@ -418,12 +417,12 @@ export class ClusterRuntime {
     await this.network.close();
   }
 
-  /** Publishes this director's record, which has to wait for `AccessRecords.inherit`. Never rejects. */
+  /** Publishes this director's record, and deletes the inherited access rule. Never rejects. */
   private async publish(): Promise<void> {
     const { runtime, ending } = this.deps;
     while (!ending.aborted) {
       try {
-        await this.access.inherit();
+        await this.access.deleteInheritedRule();
         if (this.record !== undefined) await this.directory.publish(this.record, (at) => this.mayReplace(at));
         return;
       } catch (thrown) {

@@ -123,9 +123,9 @@ export async function openDiskStorage(
       },
       initialState: async () => {
         if (!(await files.list()).includes(INITIAL_BACKUP)) return undefined;
-        const { header, checksum, snapshot, groups: stored } = openBackup(await files.read(INITIAL_BACKUP));
+        const { checksum, snapshot, groups: stored } = openBackup(await files.read(INITIAL_BACKUP));
         const groups = new Map([...stored].map(([id, bytes]) => [id, { snapshot: () => inParts(bytes) }]));
-        return { checksum, release: header.release, chunks: () => inParts(snapshot), groups };
+        return { checksum, chunks: () => inParts(snapshot), groups };
       },
       diskSpace: () => spaceOf(files.path),
       close: async () => {

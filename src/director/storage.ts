@@ -30,8 +30,6 @@ export interface GroupStores {
 
 export interface InitialState {
   readonly checksum: string;
-  /** The version of Flotilla that made the backup; `undefined` if its header has none. */
-  readonly release: string | undefined;
   /** The chunks of a snapshot of the metadata machine. */
   chunks(): AsyncIterable<Uint8Array>;
   /** The snapshots of the user's groups, by group id. */

@@ -27,7 +27,7 @@ export type {
 } from './client/transaction.js';
 export { txnCommandOf } from './client/transaction.js';
 export { type MetadataEvent, type MetadataEventBatch, MetadataWatch, type WatchKeysOptions } from './client/watch.js';
-export { levelPut } from './machine/cluster-level.js';
+export { LEVEL_KEY, levelPut } from './machine/cluster-level.js';
 export { ClusterTime } from './machine/cluster-time.js';
 export { KvMachine } from './machine/kv-machine.js';
 export type { MemoryBudget } from './machine/memory-budget.js';

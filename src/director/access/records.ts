@@ -16,23 +16,20 @@ import {
 } from '../../access/index.js';
 import { type Clock, type Logger, RpcError } from '../../base/index.js';
 import {
-  jsonPut,
   KeyLimits,
   type KeyValue,
+  LEVEL_KEY,
   type MetadataStore,
   RESERVED_PREFIX,
   readJson,
+  singleKey,
   WatchedRecords,
   writeRecord,
 } from '../../metadata/index.js';
-import type { DirectorDirectory } from '../../registry/index.js';
 import type { CallPeer } from '../../rpc/index.js';
-import type { DirectorStorage } from '../storage.js';
 
 export interface AccessRecordsDependencies {
   readonly metadata: Pick<MetadataStore, 'execute' | 'group' | 'machine' | 'watch'>;
-  readonly directory: Pick<DirectorDirectory, 'list'>;
-  readonly storage: Pick<DirectorStorage, 'initialState'>;
   /** Authorises this director's connections. It receives the rules and the deny list after each change. */
   readonly control: AccessControl;
   /** Ids of the clients that administer the cluster unless a rule overrides them. `undefined` for the default. */
@@ -56,9 +53,6 @@ export class AccessRecords {
   private readonly etcd: WatchedRecords<EtcdAccountRecord>;
   private accounts: EtcdAccounts;
   private isInUse = false;
-  private inheriting: Promise<void> | undefined;
-  private hasInherited = false;
-  private isOpenToAll = false;
 
   constructor(deps: AccessRecordsDependencies) {
     const { metadata, control, operators, clock } = deps;
@@ -66,7 +60,8 @@ export class AccessRecords {
     this.deps = deps;
     this.control = control;
     this.installed = installedRules(operators, deps.workersMayCall);
-    this.rules = new WatchedRecords(metadata, RULES_PREFIX, decodeRule, () => this.apply());
+    const decodeStored = (item: KeyValue) => (this.isInherited(item) ? undefined : decodeRule(item));
+    this.rules = new WatchedRecords(metadata, RULES_PREFIX, decodeStored, () => this.apply());
     this.denied = new WatchedRecords(metadata, DENIED_PREFIX, decodeDenied, () => this.apply());
     this.etcd = new WatchedRecords(metadata, ETCD_ACCOUNT_KEYS.from, decodeAccount, () => {
       this.accounts = etcdAccountsOf(this.etcd.records.values());
@@ -92,28 +87,30 @@ export class AccessRecords {
   }
 
   /**
-   * Lets the administrators of a cluster at command level 1 keep their permissions. Idempotent. Call it before this director
-   * publishes its record, which may overwrite the last record with that level and lets the feature level rise.
+   * Deletes the inherited rule, which this director ignores, so that other directors and backups do not have it either.
    *
    * @throws RpcError as `MetadataStore.execute` and `ReplicatedGroup.readBarrier`
    */
-  async inherit(): Promise<void> {
-    if (!this.mayStillInherit) return;
-    this.inheriting ??= this.storeInheritedRule().finally(() => {
-      this.inheriting = undefined;
+  async deleteInheritedRule(): Promise<void> {
+    const { metadata, logger } = this.deps;
+    await this.sync();
+    const item = metadata.machine.get(ALL_CLIENTS_KEY);
+    if (item === undefined || !this.isInherited(item)) return;
+    await metadata.execute({
+      type: 'txn',
+      compare: [{ target: 'modRevision', key: item.key, operator: '=', operand: item.modRevision }],
+      thenOps: [{ type: 'delete', range: singleKey(item.key), returnPrevious: false }],
+      elseOps: [],
     });
-    await this.inheriting;
-    this.hasInherited = true;
+    logger.warn({ rule: decodeRule(item) }, 'the access rule that made every client an administrator was removed');
   }
 
-  /** @throws RpcError `FORBIDDEN` unless the peer administers the cluster; `NO_LEADER` while that is not known yet */
+  /** @throws RpcError `FORBIDDEN` unless the peer administers the cluster */
   demandAdministrator(peer: CallPeer): void {
     if (peer.may(ADMINISTER)) return;
-    if (peer.role === 'client' && this.mayStillInherit) {
-      throw RpcError.of('NO_LEADER', 'the director is starting: it needs a leader to know the access rules');
-    }
     const [operator = OPERATOR] = this.deps.operators ?? [];
-    const remedy = `use the operator certificate (${operator}.crt), or see \`flotilla access show\``;
+    const ifMissing = operator === OPERATOR ? ', which `flotilla certs init` adds if it is missing' : '';
+    const remedy = `use the operator certificate (${operator}.crt)${ifMissing}, or start the directors with \`--operators ID\``;
     const message = `${peer.role} ${peer.id} has no right "${ADMINISTER}"; ${remedy}`;
     throw RpcError.of('FORBIDDEN', message, { details: { right: ADMINISTER } });
   }
@@ -130,7 +127,14 @@ export class AccessRecords {
 
   /** @throws RpcError as `MetadataStore.execute` */
   async setRule(who: string, rights: readonly string[] | undefined): Promise<void> {
-    await writeRecord(this.deps.metadata, RULES_PREFIX + who, rights);
+    const key = RULES_PREFIX + who;
+    if (key !== ALL_CLIENTS_KEY || JSON.stringify(rights) !== ADMINISTRATOR_JSON) {
+      return await writeRecord(this.deps.metadata, key, rights);
+    }
+    // The newline distinguishes an operator's rule from the inherited one, also in a backup.
+    const value = Buffer.from(`${ADMINISTRATOR_JSON}\n`);
+    await this.deps.metadata.execute({ type: 'put', key, value, lease: 0, returnPrevious: false });
+    await this.sync();
   }
 
   /** @throws RpcError as `MetadataStore.execute` */
@@ -151,51 +155,25 @@ export class AccessRecords {
   }
 
   /**
-   * Stores {@link INHERITED_RULE} if the data was written without access rules: a director's record has command level 1,
-   * or the cluster was bootstrapped from a backup without `release`. This happens once per cluster, so a rule that was
-   * removed stays removed, and it never replaces a rule. The transaction uses only commands of level 1, because the
-   * cluster is still at that level.
+   * Whether a record is the rule that directors have added to data of command level 1, in which every client was an
+   * administrator. It was written once, before the feature level first rose. Backups omit the level, so it also precedes
+   * that of a restored cluster.
    */
-  private async storeInheritedRule(): Promise<void> {
-    const { metadata, directory, storage } = this.deps;
-    const key = RULES_PREFIX + INHERITED_RULE.who;
-    await metadata.group.readBarrier('linearizable');
-    // Either all directors have enforced access rules, or an operator has started using them.
-    if (metadata.machine.level > 1 || this.rules.records.size > 0) return;
-    if (!directory.list().some(({ commandLevel }) => commandLevel === 1)) {
-      const backup = await storage.initialState();
-      if (backup === undefined || backup.release !== undefined) return;
-    }
-    const done = jsonPut(INHERITED_KEY, true);
-    await metadata.execute({
-      type: 'txn',
-      compare: [INHERITED_KEY, key].map((absent) => ({ target: 'version', key: absent, operator: '=', operand: 0 })),
-      thenOps: [jsonPut(key, INHERITED_RULE.rights), done],
-      elseOps: [done],
-    });
-    await metadata.group.readBarrier('linearizable');
-  }
-
-  /** With `operators`, command level 1 has the same administrators as the installed rules. */
-  private get mayStillInherit(): boolean {
-    return !this.hasInherited && this.deps.operators === undefined && this.deps.metadata.machine.level === 1;
+  private isInherited({ key, value, version, modRevision }: KeyValue): boolean {
+    if (key !== ALL_CLIENTS_KEY || version !== 1 || Buffer.from(value).toString() !== ADMINISTRATOR_JSON) return false;
+    const level = this.deps.metadata.machine.get(LEVEL_KEY);
+    return level === undefined || modRevision < level.createRevision;
   }
 
   private apply(): void {
     if (!this.isInUse) return;
     const rules = new AccessRules([...this.installed, ...this.rules.records.values()]);
-    const isOpenToAll = rules.all.some(isInherited);
-    if (isOpenToAll && !this.isOpenToAll) this.deps.logger.warn({ rule: INHERITED_RULE }, OPEN_TO_ALL);
-    this.isOpenToAll = isOpenToAll;
-    // Plaintext etcd clients count as `client:etcd`. They have no certificate, so the inherited rule is not for them.
-    const anonymous = isInherited(rules.ruleFor({ role: 'client', id: 'etcd' })) ? [ANONYMOUS_RULE] : [];
+    // Plaintext etcd clients count as `client:etcd`. They have no certificate, so they do not administer with all clients.
+    const { who, rights } = rules.ruleFor({ role: 'client', id: 'etcd' }) ?? {};
+    const anonymous = who === 'client:*' && JSON.stringify(rights) === ADMINISTRATOR_JSON ? [ANONYMOUS_RULE] : [];
     const all = withEtcdAccounts([...rules.all, ...anonymous], this.accounts);
     this.control.replace({ rules: all, denied: [...this.denied.records.keys()] });
   }
-}
-
-function isInherited(rule: AccessRule | undefined): boolean {
-  return rule?.who === INHERITED_RULE.who && rule.rights.join() === INHERITED_RULE.rights.join();
 }
 
 /** An unreadable rule grants no permissions, because ignoring it could grant more than it did. */
@@ -225,14 +203,7 @@ export const ACCESS_KEYS = {
 } as const;
 const RULES_PREFIX = ACCESS_KEYS.rules.from;
 const DENIED_PREFIX = ACCESS_KEYS.denied.from;
-/**
- * Exists once the cluster has inherited its rule. Backups omit it, because a backup that records its release inherits
- * nothing.
- */
-const INHERITED_KEY = `${RESERVED_PREFIX}inherited/access`;
-/** The permissions of every client at command level 1, which has no access rules, unless `operators` is set. */
-const INHERITED_RULE: AccessRule = { who: 'client:*', rights: [...CLIENT_PERMISSIONS, ADMINISTER] };
+const ALL_CLIENTS_KEY = `${RULES_PREFIX}client:*`;
+/** The default permissions of clients with `administer` added, as stored. */
+const ADMINISTRATOR_JSON = JSON.stringify([...CLIENT_PERMISSIONS, ADMINISTER]);
 const ANONYMOUS_RULE: AccessRule = { who: 'client:etcd', rights: CLIENT_PERMISSIONS };
-const OPEN_TO_ALL =
-  'every client certificate administers this cluster, as it did before the cluster had access rules; to leave that to the operator certificate, run ' +
-  "`flotilla access set 'client:*' --reset --as operator`";

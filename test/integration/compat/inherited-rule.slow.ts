@@ -1,30 +1,24 @@
-import { readdirSync } from 'node:fs';
-import { join } from 'node:path';
 import { expect } from 'chai';
 import { restoreBackup, verifyBackup } from '../../../src/entries/admin.js';
 import * as api from '../../../src/index.js';
 import { CapturedCluster, type CapturedClusterOptions } from '../../compat/captured-cluster.js';
 import { restoredCapture, unpackedCapture } from '../../compat/captured-files.js';
 import { temporaryDirectory } from '../../support/certs.js';
-import { until } from '../cluster/support.js';
 
 const STRICT = ['read:*', 'write:*', 'watch:*', 'call:*'];
 
-/** Runs a director while `use` runs, and returns its warnings. */
+/** Runs a director while `use` runs. */
 async function run(
   dataDir: string,
   use: (cluster: CapturedCluster) => Promise<unknown>,
   options: CapturedClusterOptions = {},
-): Promise<string> {
-  const warnings: string[] = [];
-  const logger: api.Logger = { ...api.silentLogger, warn: (_fields, message) => void warnings.push(message) };
-  const cluster = await CapturedCluster.start(api, dataDir, { logger, ...options });
+): Promise<void> {
+  const cluster = await CapturedCluster.start(api, dataDir, { logger: api.silentLogger, ...options });
   try {
     await use(cluster);
   } finally {
     await cluster.close();
   }
-  return warnings.join('\n');
 }
 
 async function expectOpen(cluster: CapturedCluster): Promise<void> {
@@ -43,17 +37,6 @@ async function expectStrict(cluster: CapturedCluster, operator = 'operator'): Pr
   expect(rules.all).to.deep.include({ who: 'client:*', rights: STRICT });
 }
 
-async function takeSnapshot({ director }: CapturedCluster, dataDir: string): Promise<void> {
-  const newest = (): string | undefined =>
-    readdirSync(join(dataDir, 'groups/0/snapshots'))
-      .filter((name) => name.endsWith('.snap'))
-      .sort()
-      .at(-1);
-  const before = newest();
-  for (let at = 0; at < 110; at += 1) await director.metadata.put('filler', String(at));
-  await until(() => newest() !== before);
-}
-
 async function restoredFrom(dataDir: string): Promise<string> {
   const restored = temporaryDirectory();
   await run(dataDir, async (cluster) => await restoreBackup(await cluster.backup('operator'), restored));
@@ -62,25 +45,21 @@ async function restoredFrom(dataDir: string): Promise<string> {
 
 for (const [source, open] of Object.entries({ 'data directory': unpackedCapture, backup: restoredCapture })) {
   describe(`the administrators in a ${source}`, () => {
-    it('of 0.1.0 stay, with a warning, across snapshots, restarts and later backups', async () => {
-      const dataDir = await open('0.1.0');
-      const warnings = await run(dataDir, async (cluster) => {
-        await expectOpen(cluster);
-        await takeSnapshot(cluster, dataDir);
+    it('of 0.1.0 are only the operator, and the error says how to get its certificate', async () => {
+      await run(await open('0.1.0'), async (cluster) => {
+        await expectStrict(cluster);
+        expect(String(await cluster.backup('client').catch(String))).to.include('flotilla certs init');
       });
-      expect(warnings).to.include("flotilla access set 'client:*' --reset");
-      expect(await run(dataDir, expectOpen)).to.include('every client certificate administers');
-      await run(await restoredFrom(dataDir), expectOpen);
     });
 
-    it('of 0.1.0 are removed permanently when the rule is removed', async () => {
+    it('of 0.1.0 are all clients if an operator sets that rule, also after a restart and a restore', async () => {
       const dataDir = await open('0.1.0');
       await run(dataDir, async (cluster) => {
-        await (await cluster.admin('operator')).setAccess('client:*', undefined);
-        await expectStrict(cluster);
+        await (await cluster.admin('operator')).setAccess('client:*', [...STRICT, 'administer']);
+        await expectOpen(cluster);
       });
-      expect(await run(dataDir, expectStrict)).not.to.include('administers');
-      await run(await restoredFrom(dataDir), expectStrict);
+      await run(dataDir, expectOpen);
+      await run(await restoredFrom(dataDir), expectOpen);
     });
 
     it('of 0.1.0 are limited to the operators option, if it is set', async () => {
@@ -88,7 +67,7 @@ for (const [source, open] of Object.entries({ 'data directory': unpackedCapture,
     });
 
     it('of 0.2.0 are not extended', async () => {
-      expect(await run(await open('0.2.0'), expectStrict)).not.to.include('administers');
+      await run(await open('0.2.0'), expectStrict);
     });
   });
 }

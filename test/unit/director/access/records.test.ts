@@ -2,77 +2,49 @@ import { expect } from 'chai';
 import { AccessControl } from '../../../../src/access/index.js';
 import { silentLogger } from '../../../../src/base/index.js';
 import { AccessRecords } from '../../../../src/director/access/records.js';
-import type { DirectorRecord } from '../../../../src/registry/index.js';
-import type { CallPeer } from '../../../../src/rpc/index.js';
+import { jsonPut, levelPut, type PutOp } from '../../../../src/metadata/index.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 import { FakeCluster } from '../../../support/fake-metadata.js';
 
-/** Returns a function that starts a director in a cluster whose directory has records with these command levels. */
-function clusterWith(...levels: readonly number[]): (id: string) => AccessRecords {
+const ADMINISTRATOR = ['read:*', 'write:*', 'watch:*', 'call:*', 'administer'];
+const RULE = jsonPut('\0access/client:*', ADMINISTRATOR);
+const LEVEL = levelPut({ level: 2, version: '0.2.0' });
+
+/** A director's records on a store with these writes. */
+async function recordsAfter(writes: readonly PutOp[]) {
   const clock = new SimulatedClock();
-  const cluster = new FakeCluster(clock);
-  return (id) => {
-    const records = new AccessRecords({
-      metadata: cluster.join(id).store,
-      directory: { list: () => levels.map((commandLevel) => ({ commandLevel }) as DirectorRecord) },
-      storage: { initialState: async () => undefined },
-      control: new AccessControl(),
-      operators: undefined,
-      clock,
-      logger: silentLogger,
-    });
-    records.use();
-    return records;
+  const { store } = new FakeCluster(clock).join('d1');
+  for (const write of writes) await store.execute(write);
+  const control = new AccessControl();
+  const records = new AccessRecords({ metadata: store, control, operators: undefined, clock, logger: silentLogger });
+  records.use();
+  const administers = () => control.state?.rules.some(({ rights }) => rights.includes('administer'));
+  return { records, store, administers };
+}
+
+describe('a stored rule that makes clients administrators', () => {
+  const CASES: Record<string, readonly [writes: readonly PutOp[], stays: boolean]> = {
+    'was added at feature level 1': [[RULE], false],
+    'was added before the level rose': [[RULE, LEVEL], false],
+    'was set after the level rose': [[LEVEL, RULE], true],
+    'was set between two rises of the level': [[LEVEL, RULE, levelPut({ level: 3, version: '0.3.0' })], true],
+    'was set again': [[RULE, RULE, LEVEL], true],
+    'has other permissions': [[jsonPut(RULE.key, ['administer']), LEVEL], true],
+    'is for one client': [[jsonPut('\0access/client:ann', ADMINISTRATOR), LEVEL], true],
   };
-}
+  for (const [name, [writes, stays]] of Object.entries(CASES)) {
+    it(`${stays ? 'stays' : 'is ignored and deleted'} if it ${name}`, async () => {
+      const { records, store, administers } = await recordsAfter(writes);
+      expect(administers()).to.equal(stays);
+      await records.deleteInheritedRule();
+      expect([...store.machine.items({ from: '\0access/', to: '\0access0' })]).to.have.length(stays ? 1 : 0);
+    });
+  }
 
-function clientPermissions({ control }: AccessRecords): readonly string[] | undefined {
-  return control.state?.rules.find(({ who }) => who === 'client:*')?.rights;
-}
-
-describe('access rules while a director of 0.1.0 is in the cluster', () => {
-  it('do not get the inherited rule back from the next upgraded director', async () => {
-    const start = clusterWith(1, 1, 1);
-    const first = start('d1');
-    await first.inherit();
-    expect(clientPermissions(first)).to.include('administer');
-    await first.setRule('client:*', undefined);
-    const second = start('d2');
-    await second.inherit();
-    expect(clientPermissions(second)).not.to.include('administer');
-  });
-
-  it('keep a rule for all clients that was set at a director of 0.2.0', async () => {
-    const records = clusterWith(1, 4, 4)('d1');
-    await records.setRule('client:*', ['read:*']);
-    await records.inherit();
-    expect(clientPermissions(records)).to.deep.equal(['read:*']);
-  });
-
-  it('stay strict when an operator has set any rule at a director of 0.2.0', async () => {
-    const records = clusterWith(1, 4, 4)('d1');
-    await records.setRule('client:backup', ['administer']);
-    await records.inherit();
-    expect(clientPermissions(records)).not.to.include('administer');
-  });
-
-  it('reject an administrative call with a transient error until they are known', async () => {
-    const client = { role: 'client', id: 'client', may: () => false } as unknown as CallPeer;
-    const records = clusterWith(1, 1, 1)('d1');
-    expect(() => records.demandAdministrator(client))
-      .to.throw()
-      .with.property('reason', 'NO_LEADER');
-    await records.inherit();
-    expect(() => records.demandAdministrator(client))
-      .to.throw()
-      .with.property('reason', 'FORBIDDEN');
-  });
-});
-
-describe('access rules of a cluster whose feature level has not risen yet', () => {
-  it('stay strict when all its directors know access rules', async () => {
-    const records = clusterWith(4, 4)('d1');
-    await records.inherit();
-    expect(clientPermissions(records)).to.deep.equal(['read:*', 'write:*', 'watch:*', 'call:*']);
+  it('stays if an operator sets it before the level rises', async () => {
+    const { records, administers } = await recordsAfter([]);
+    await records.setRule('client:*', ADMINISTRATOR);
+    await records.deleteInheritedRule();
+    expect(administers()).to.equal(true);
   });
 });
