@@ -94,6 +94,14 @@ export { isRejectionOf, sortKeys } from './server/input-digest.js';
 export type { JobCall } from './server/job-call.js';
 export type { LocalCall, LocalReceiver } from './server/local-call.js';
 export { LocalCalls, type LocalRequest } from './server/local-calls.js';
+export {
+  ALL_HEADERS,
+  type CallerFacts,
+  IDENTITY,
+  mayNameCaller,
+  observedCaller,
+  unobserved,
+} from './server/observed-caller.js';
 export type { ServerCounters, ServerLimits, ServerOptions } from './server/options.js';
 export type { QueueTimer } from './server/queue-timer.js';
 // The public subclass has the plain name. The package's bundle would number one of two classes with the same name.
