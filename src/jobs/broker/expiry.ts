@@ -32,8 +32,18 @@ export class Expiry {
     const { job, position } = expired;
     if (!this.appliesTo(job, retention.rules[position] as RetentionRule)) retention.move(job, position + 1);
     else if (isNeeded(job) && !this.givesWay(job)) job.queue.keepForParents(job);
+    else if (this.isNewlyAbandoned(job)) retention.move(job, position, job.asChild?.parent?.abandonedAtMs);
     else this.table.remove(job, false);
     return true;
+  }
+
+  /**
+   * Suppose that an order has charged a card and failed, and is removed and corrected much later. If the charge expired with the
+   * removal, it would run again. So the retention of a child that is not idempotent begins anew when such a parent is deleted.
+   */
+  private isNewlyAbandoned(job: JobEntry): boolean {
+    const abandonedAtMs = job.asChild?.parent?.abandonedAtMs ?? 0;
+    return abandonedAtMs > (job.time?.deadlineMs ?? 0) && !isSafeToRepeat(this.table.read(job));
   }
 
   /**

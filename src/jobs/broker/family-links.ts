@@ -23,6 +23,8 @@ export class ParentLinks<Job extends Relative<Job>> {
   isOpen: boolean;
   /** Whether the job was deleted on a client's request, and has not just expired. */
   wasRemoved = false;
+  /** When the job was deleted, if it had not succeeded. */
+  abandonedAtMs: number | undefined;
 
   constructor({ method, id, sequence, submittedAtMs }: Submission, job?: Job, protection?: Protection) {
     this.submission = { method, id, sequence, submittedAtMs };

@@ -48,10 +48,11 @@ export class FamilyStore {
     const { journal } = this.jobs;
     const deleted = new Map<string, Parent[]>();
     await journal.scan(DELETED_PARENT_PREFIX, ({ value }) => {
-      const { submission, protection, wasRemoved } = fromBytes(value) as StoredDeletedParent;
+      const { submission, protection, wasRemoved, abandonedAtMs } = fromBytes(value) as StoredDeletedParent;
       const sameId = deleted.get(recordKey(submission)) ?? [];
       const parent = new ParentLinks<JobEntry>(submission, undefined, protection);
       parent.wasRemoved = wasRemoved;
+      parent.abandonedAtMs = abandonedAtMs;
       sameId.push(parent);
       deleted.set(recordKey(submission), sameId);
     });
@@ -122,6 +123,7 @@ export class FamilyStore {
       submission: parent.submission,
       protection: parent.root.protection,
       wasRemoved: parent.wasRemoved,
+      abandonedAtMs: parent.abandonedAtMs,
     };
     return [[deletedParentKey(parent), toBytes(stored, 'parent')]];
   }
@@ -214,6 +216,7 @@ interface StoredDeletedParent {
   readonly submission: Submission;
   readonly protection: Protection | undefined;
   readonly wasRemoved: boolean;
+  readonly abandonedAtMs?: number | undefined;
 }
 
 /** The writers of job record 2 stored no stamp, but the child of an earlier submission was started before this one existed. */

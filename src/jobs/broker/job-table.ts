@@ -51,10 +51,12 @@ export class JobTable {
   /** The part of `bytes` for jobs whose result exceeded their submitter's share. */
   private overQuotaBytes = 0;
   private readonly overQuotaBytesBySubmitter = new Tally();
+  private readonly clock: Clock;
   private readonly listeners = new Map<JobEntry, Set<(entry: JobEntry) => void>>();
 
   constructor(journal: Journal, clock: Clock) {
     this.journal = journal;
+    this.clock = clock;
     this.families = new FamilyStore(this, clock);
     this.copies = new SubmitCopies(clock);
   }
@@ -183,7 +185,9 @@ export class JobTable {
 
   /** Deletes a job that has ended. @param isRequested whether a client has removed it or its ancestor */
   remove(entry: JobEntry, isRequested: boolean): void {
-    if (entry.asParent !== undefined) entry.asParent.wasRemoved = isRequested;
+    const { asParent } = entry;
+    if (asParent !== undefined) asParent.wasRemoved = isRequested;
+    if (asParent?.isOpen === true) asParent.abandonedAtMs = Math.floor(this.clock.wallMs());
     const record = this.read(entry);
     if (isRequested) this.copies.onRemoved(entry, record.requestId);
     this.journal.set(

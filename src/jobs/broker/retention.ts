@@ -61,10 +61,10 @@ export class Retention<Job extends EndedJob<Job>> {
     for (const heaps of this.heaps) heapOf(heaps, job).remove(job.time as Deadline<Job>);
   }
 
-  /** Puts a job, also one that was removed, under the rule at `position`. */
-  move(job: Job, position: number): void {
+  /** Puts a job, also one that was removed, under the rule at `position`, whose limits count from `sinceMs`. */
+  move(job: Job, position: number, sinceMs = (job.time as Deadline<Job>).deadlineMs): void {
     this.remove(job);
-    this.add(job, (job.time as Deadline<Job>).deadlineMs, position);
+    this.add(job, sinceMs, position);
   }
 
   expired(wallMs: number): ExpiredJob<Job> | undefined {

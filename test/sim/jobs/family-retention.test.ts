@@ -10,8 +10,8 @@ describe('the retention of children', () => {
       await run(books.print.configure(settings));
       failing.add('a').add('b');
       for (const id of 'ab') await build(id, book);
-      await advance(31_000);
       await run(books.build.get('a').remove());
+      await advance(31_000);
       await changeLeader();
       failing.clear();
       await run(books.build.get('b').retry());
@@ -21,6 +21,21 @@ describe('the retention of children', () => {
       expect((await run(jobs(client).queues())).find(({ method }) => method === 'books.print')?.bytes).to.equal(0);
     });
   }
+
+  it('begins anew with the removal of a failed parent, only for those that are not idempotent', async () => {
+    const { books, build, run, advance, failing, started, changeLeader } = await bookCluster(3);
+    const parts = [{ method: 'render' }, { method: 'print' }, { method: 'print' }] as const;
+    for (const method of [books.render, books.print]) await run(method.configure({ keepMs: '30s' }));
+    failing.add('a');
+    await build('a', { parts });
+    await advance(31_000);
+    await run(books.build.get('a').remove());
+    await changeLeader();
+    await build('a', { parts: parts.slice(0, 2) });
+    expect(started.slice(4)).to.deep.equal(['a', 'a/0']);
+    await advance(26_000);
+    expect((await run(books.print.list())).map(({ id }) => id)).to.deep.equal(['a/1']);
+  });
 
   it('does not give a new parent the expired result of an idempotent child', async () => {
     const { books, build, run, advance, failing, started } = await bookCluster();
