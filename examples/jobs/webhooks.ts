@@ -52,7 +52,8 @@ export async function acceptWebhook(client: ClusterClient, event: WebhookEvent):
   // Without an id, every copy of the event would become a new job.
   if (typeof event.id !== 'string' || event.id === '' || event.id.length > 256) return 400;
   try {
-    const job = await jobs(client).service(Payments).record(event, { id: event.id });
+    // The copies of an event may differ, for example in a count of deliveries.
+    const job = await jobs(client).service(Payments).record(event, { id: event.id, matchBy: 'id' });
     return job.isDuplicate ? 200 : 202;
   } catch (error) {
     if (error instanceof RpcError && error.reason === 'MESSAGE_TOO_LARGE') return 413;

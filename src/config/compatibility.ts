@@ -2,7 +2,7 @@ import { FlotillaError } from '../base/index.js';
 
 /**
  * Returns options without the removed setting `compatibility`, and rejects it if it selects the defaults of an earlier release.
- * It cannot be ignored: without the `matchBy` that it has selected, a child job that is not idempotent can run twice.
+ * It cannot be ignored: without the `matchBy` that it has selected, a parent whose child has another input fails.
  *
  * @param name the name of the option in the error message
  * @throws FlotillaError `OPTION_INVALID` with the upgrade step, also if `FLOTILLA_COMPATIBILITY` has such a value

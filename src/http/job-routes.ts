@@ -62,7 +62,7 @@ export class JobRoutes {
     const { fairnessKey, signal } = exchange.callOptions(headers);
     const submitJob = await this.jobsOf(name);
     const options = { id: idOf(name, token), inheritedKey: fairnessKey, headers, signal };
-    const { id, isDuplicate } = await submitJob(input, options).catch(rejectOversized);
+    const { id, isDuplicate } = await submitJob(input, options).catch(rejectSubmit);
     exchange.release();
     // Relative, because a framework or proxy may have removed a prefix.
     exchange.headers.set('location', `${name.split('.').at(-1)}/jobs/${token}`);
@@ -117,9 +117,11 @@ function prefersAsync({ headers }: Request): boolean {
   return RESPOND_ASYNC.test((headers.get('prefer') ?? '').replace(QUOTED_STRING, ''));
 }
 
-/** Gives an input that is too large to store the status 413, and rethrows any other error. */
-function rejectOversized(error: unknown): never {
-  if (!(error instanceof RpcError) || error.reason !== 'MESSAGE_TOO_LARGE') throw error;
+/** Gives a reused key the status 422 and an input that is too large to store 413, and rethrows any other error. */
+function rejectSubmit(error: unknown): never {
+  const reason = error instanceof RpcError ? error.reason : undefined;
+  if (reason === 'JOB_ID_CONFLICT') throw new Rejection(reason, 'this idempotency-key was used with another body', 422);
+  if (reason !== 'MESSAGE_TOO_LARGE') throw error;
   const limits = `${LIMITS.jobMessageBytesMax} bytes or the cluster's messageBytesMax`;
   throw new Rejection('MESSAGE_TOO_LARGE', `the input of the job exceeds ${limits}`, 413);
 }

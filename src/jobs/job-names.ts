@@ -63,7 +63,9 @@ export class JobNames {
       locations.set(job, await this.locate(job.id, signal));
     });
     const found = [...locations.values()];
-    const { method: last } = found.find(({ exists }) => !exists) ?? (found[0] as JobLocation);
+    // If all jobs exist, those under the newest name may have been stored with this transaction.
+    const newest = this.names.find((name) => found.some(({ method }) => method === name)) as string;
+    const last = found.find(({ exists }) => !exists)?.method ?? newest;
     const handles = new Map<JobSubmission, Job | undefined>();
     for (const method of [...this.names.filter((name) => name !== last), last]) {
       const jobs = request.jobs.filter((job) => (locations.get(job)?.method ?? last) === method);

@@ -10,14 +10,7 @@ import {
 import { type JobServiceClient, nextUpdate } from './directors.js';
 import { type JobChildrenOptions, readOptions } from './options.js';
 import { jobFrame } from './protocol/job-frame.js';
-import {
-  fromBytes,
-  idConflict,
-  type JobRef,
-  type JobUpdate,
-  type StampedRef,
-  unknownJob,
-} from './protocol/messages.js';
+import { fromBytes, type JobRef, type JobUpdate, type StampedRef, unknownJob } from './protocol/messages.js';
 import { isUnsuccessful, type JobAttempt, type JobError, type JobStatus, originOfStored } from './protocol/status.js';
 
 /**
@@ -28,7 +21,7 @@ export interface Job<Out = unknown> {
   /** `service.method`. */
   readonly method: string;
   readonly id: string;
-  /** Whether the submit that returned this handle found a job with its id, and stored none. `undefined` after `get`. */
+  /** Whether the submit that returned this handle found the same job, and stored none. `undefined` after `get`. */
   readonly isDuplicate?: boolean | undefined;
   /** `undefined` if the job was never submitted, or is no longer kept. */
   status(): Promise<JobSnapshot<Out> | undefined>;
@@ -41,7 +34,7 @@ export interface Job<Out = unknown> {
   /**
    * Waits for the outcome, also through outages. The result of a stream is its last message.
    *
-   * @throws RpcError the error of the last attempt, `JOB_INTERRUPTED`, `JOB_CANCELLED`; in a parent, `JOB_ID_CONFLICT`
+   * @throws RpcError the error of the last attempt, `JOB_INTERRUPTED`, `JOB_CANCELLED`
    */
   result(options?: JobWaitOptions): Promise<Out>;
   /** Yields the latest message of a stream whenever it changes, which may skip some. Ends with the result, or throws like {@link result}. */
@@ -80,17 +73,15 @@ export async function childrenOf(job: Job, options?: JobChildrenOptions): Promis
   throw operationError('INPUT_INVALID', 'childrenOf() takes the handle of a job, as a submit or get(id) returns it');
 }
 
-/** Which submission is a parent's child. `null` if the job with its id has another input, and `undefined` outside a parent. */
-export type Stamp = string | null | undefined;
-
 export class JobHandle<Out> implements Job<Out> {
   readonly method: string;
   readonly id: string;
   readonly #service: JobServiceClient;
   readonly #isDuplicate: boolean | undefined;
-  #stamp: Stamp;
+  /** Which submission is a parent's child. `undefined` outside a parent. */
+  #stamp: string | undefined;
 
-  constructor({ method, id }: JobRef, service: JobServiceClient, stamp: Stamp, isDuplicate?: boolean) {
+  constructor({ method, id }: JobRef, service: JobServiceClient, stamp?: string, isDuplicate?: boolean) {
     this.method = method;
     this.id = id;
     this.#service = service;
@@ -106,7 +97,7 @@ export class JobHandle<Out> implements Job<Out> {
     const { status, output, attempts } = await this.#service.get(this.#ref());
     if (status === undefined) return undefined;
     const snapshot = attempts === undefined ? status : { ...status, attempts };
-    if (output === undefined || this.#stamp === null) return snapshot;
+    if (output === undefined) return snapshot;
     return { ...snapshot, [status.state === 'succeeded' ? 'result' : 'progress']: fromBytes(output) };
   }
 
@@ -116,7 +107,6 @@ export class JobHandle<Out> implements Job<Out> {
   }
 
   async result(options?: JobWaitOptions): Promise<Out> {
-    if (this.#stamp === null) throw idConflict(this);
     const update = await nextUpdate(this.#service, this.#ref(), readOptions('wait', options).signal);
     return fromBytes(this.outputOf(update)) as Out;
   }
@@ -127,7 +117,6 @@ export class JobHandle<Out> implements Job<Out> {
 
   private async *outputs(options: JobWaitOptions | undefined, left: AbortSignal): AsyncGenerator<Out, void> {
     const { signal } = readOptions('wait', options);
-    if (this.#stamp === null) throw idConflict(this);
     let last: Uint8Array | undefined;
     for (let seen: string | undefined = ''; seen !== undefined; ) {
       const either = linkSignals(signal, left);
@@ -146,8 +135,6 @@ export class JobHandle<Out> implements Job<Out> {
   }
 
   async cancel(): Promise<boolean> {
-    // A parent that cleans up after a conflict must not end the job of another family.
-    if (this.#stamp === null) return false;
     return this.statusOf(await this.change('cancel')).state === 'cancelled';
   }
 
@@ -165,7 +152,7 @@ export class JobHandle<Out> implements Job<Out> {
 
   #ref(): StampedRef {
     const { method, id } = this;
-    return typeof this.#stamp !== 'string' ? { method, id } : { method, id, stamp: this.#stamp };
+    return this.#stamp === undefined ? { method, id } : { method, id, stamp: this.#stamp };
   }
 
   private change(action: 'cancel' | 'retry' | 'remove', atMs?: number): Promise<JobUpdate> {

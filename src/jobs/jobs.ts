@@ -13,8 +13,8 @@ import {
   type Service,
   withPropagatedHeaders,
 } from '../rpc/index.js';
+import { childIdsOf } from './child-ids.js';
 import { directorsOf, type JobServiceClient } from './directors.js';
-import { IdConflicts } from './id-conflicts.js';
 import { type Job, JobHandle } from './job.js';
 import { JobNames } from './job-names.js';
 import {
@@ -29,7 +29,7 @@ import {
   submissionOf,
 } from './options.js';
 import { JOB_HEADER, parseJobHeader } from './protocol/job-header.js';
-import { areNewIn, type ParentRef, type SubmitRequest } from './protocol/messages.js';
+import { areNewIn, idConflict, type ParentRef, type SubmitRequest } from './protocol/messages.js';
 import type { JobQueueStatus, JobSettings, JobStatus } from './protocol/status.js';
 import { changeJobs } from './selection.js';
 
@@ -62,17 +62,16 @@ export function jobs(client: JobCaller): Jobs {
   const known = BY_CLIENT.get(client);
   if (known !== undefined) return known;
   const directors = directorsOf(client);
-  const shared = { directors, conflicts: new IdConflicts(client) };
   const own: Jobs = {
     service: <M extends Methods>(service: Service<M>) => {
       const methods = Object.keys(service.methods).map((name) => [
         name,
-        jobMethod(methodRef(service as Service, name), shared),
+        jobMethod(methodRef(service as Service, name), directors),
       ]);
       return Object.fromEntries(methods) as JobClient<M>;
     },
     method: (name) => own.methodWith(String(name)),
-    methodWith: (name, definition = BY_NAME) => jobMethod({ name, definition }, shared),
+    methodWith: (name, definition = BY_NAME) => jobMethod({ name, definition }, directors),
     queues: () => directors.queues({}),
   };
   BY_CLIENT.set(client, own);
@@ -124,8 +123,8 @@ export interface JobMethod<In = unknown, Out = unknown> {
   /**
    * Submits a job, and resolves when it is stored. No worker has to be running.
    *
-   * @throws RpcError `JOBS_FULL`, `MESSAGE_TOO_LARGE`, `INPUT_INVALID`, `FORBIDDEN`, `JOB_CONDITION_FAILED`, with nothing stored;
-   *   `NO_LEADER` after 20 s without one, where `maybeExecuted` says whether the job may be stored
+   * @throws RpcError `JOBS_FULL`, `MESSAGE_TOO_LARGE`, `INPUT_INVALID`, `FORBIDDEN`, `JOB_ID_CONFLICT`, `JOB_CONDITION_FAILED`,
+   *   with nothing stored; `NO_LEADER` after 20 s without one, where `maybeExecuted` says whether the job may be stored
    */
   (input: In, options?: SubmitOptions): Promise<Job<Out>>;
   /** Submits up to 1,000 jobs in one request, in order. If one is rejected, none is stored. `options` are their defaults. */
@@ -150,67 +149,16 @@ export interface JobItem<In> extends JobOptions {
   readonly input: In;
 }
 
-/** What the job methods of one client share. */
-interface SharedByMethods {
-  readonly directors: JobServiceClient;
-  readonly conflicts: IdConflicts;
-}
-
-function jobMethod(ref: MethodRef, { directors, conflicts }: SharedByMethods): JobMethod {
-  const { name: method, definition } = ref;
+function jobMethod(ref: MethodRef, directors: JobServiceClient): JobMethod {
+  const { name: method } = ref;
   const names = new JobNames(ref, directors);
   const get = (id: string): Job => {
     if (OPTION.key.parse(id) === undefined)
       throw operationError('INPUT_INVALID', `the id of a job is a string, not ${typeof id}`);
-    const job = { method, id: String(id) };
-    const stamp = conflicts.has(job) ? null : undefined;
-    return new JobHandle(job, names.isRenamed ? names.searching : directors, stamp);
+    return new JobHandle({ method, id: String(id) }, names.isRenamed ? names.searching : directors);
   };
-  const submit = async (items: Iterable<JobItem<unknown>>, options: SubmitOptions | undefined): Promise<Job[]> => {
-    if (definition.kind !== 'unary' && definition.kind !== 'serverStream') {
-      throw RpcError.of('KIND_MISMATCH', `${method} takes a stream of messages, which a job cannot store`);
-    }
-    const {
-      headers: explicit,
-      signal,
-      parent,
-      matchBy,
-      inheritedKey = parent?.fairnessKey,
-      transaction: given,
-      ...defaults
-    } = readOptions('submit', options);
-    const headers = withPropagatedHeaders(parent, explicit);
-    // A generated id cannot be a duplicate.
-    let hasIds = defaults.id !== undefined;
-    // A generator may change an input after it has yielded it, so each one is encoded before the next is read.
-    const all = Array.from(items, ({ input, ...own }) => {
-      hasIds ||= own.id !== undefined;
-      return submissionOf(ref, input, Object.assign({}, defaults, readOptions('job', own)), inheritedKey);
-    });
-    const transaction = given && encodeRequest({ command: txnCommandOf(given), origin: 'user', session: undefined });
-    const requestId = hasIds ? randomInt(2 ** 32) : undefined;
-    const request = {
-      method,
-      jobs: all,
-      transaction,
-      requestId,
-      parent: parentRefOf(parent),
-      withStamps: parent !== undefined,
-      matchBy: parent && matchBy,
-    };
-    // Only the id of a job tells the leader that it has applied a transaction already.
-    const idempotent = all.length === 0 && transaction !== undefined ? false : undefined;
-    const send = async (part: SubmitRequest): Promise<Job[]> => {
-      const reply = await directors.submit(part, { headers, signal, idempotent });
-      const areNew = areNewIn(reply);
-      const stamps = 'stamps' in reply ? reply.stamps : [];
-      return part.jobs.map(({ id }, at) => {
-        conflicts.set({ method, id }, stamps[at] === null);
-        return new JobHandle({ method: part.method, id }, directors, stamps[at], hasIds && areNew[at] === false);
-      });
-    };
-    return await (names.isRenamed ? names.submit(request, send, signal) : send(request));
-  };
+  const submit = (items: Iterable<JobItem<unknown>>, options: SubmitOptions | undefined): Promise<Job[]> =>
+    submitJobs({ ref, names, directors }, items, options);
   const one = async (input: unknown, options?: SubmitOptions): Promise<Job> =>
     (await submit([{ input }], options))[0] as Job;
   return Object.assign(one, {
@@ -225,6 +173,72 @@ function jobMethod(ref: MethodRef, { directors, conflicts }: SharedByMethods): J
     configure: async (settings: JobSettingsChange) =>
       await directors.configure({ method, settings: readOptions('settings', settings) as Partial<JobSettings> }),
   });
+}
+
+/** Where the jobs of a method are submitted. */
+interface Destination {
+  readonly ref: MethodRef;
+  readonly names: JobNames;
+  readonly directors: JobServiceClient;
+}
+
+async function submitJobs(
+  { ref, names, directors }: Destination,
+  items: Iterable<JobItem<unknown>>,
+  options: SubmitOptions | undefined,
+): Promise<Job[]> {
+  const { name: method, definition } = ref;
+  if (definition.kind !== 'unary' && definition.kind !== 'serverStream') {
+    throw RpcError.of('KIND_MISMATCH', `${method} takes a stream of messages, which a job cannot store`);
+  }
+  const {
+    headers: explicit,
+    signal,
+    parent,
+    matchBy,
+    inheritedKey = parent?.fairnessKey,
+    transaction: given,
+    ...defaults
+  } = readOptions('submit', options);
+  const headers = withPropagatedHeaders(parent, explicit);
+  const transaction = given && encodeRequest({ command: txnCommandOf(given), origin: 'user', session: undefined });
+  const childIds = definition.idempotent === true ? undefined : childIdsOf(parent, method);
+  // A random id cannot be a duplicate.
+  let hasIds = false;
+  const send = async (part: SubmitRequest): Promise<Job[]> => {
+    // Only the id of a job tells the leader that it has applied a transaction already.
+    const idempotent = part.jobs.length === 0 && transaction !== undefined ? false : undefined;
+    const reply = await directors.submit(part, { headers, signal, idempotent });
+    const areNew = areNewIn(reply);
+    return part.jobs.map(({ id }, at) => {
+      const job = { method: part.method, id };
+      const stamp = 'stamps' in reply ? reply.stamps[at] : undefined;
+      if (stamp === null) throw idConflict(job, 'another input');
+      return new JobHandle(job, directors, stamp, hasIds && areNew[at] === false);
+    });
+  };
+  try {
+    // A generator may change an input after it has yielded it, so each one is encoded before the next is read.
+    const all = Array.from(items, ({ input, ...own }) => {
+      const job = Object.assign({}, defaults, readOptions('job', own));
+      if (childIds !== undefined) job.id ??= childIds.take();
+      hasIds ||= job.id !== undefined;
+      return submissionOf(ref, input, job, inheritedKey);
+    });
+    const request = {
+      method,
+      jobs: all,
+      transaction,
+      requestId: hasIds ? randomInt(2 ** 32) : undefined,
+      parent: parentRefOf(parent),
+      withStamps: parent !== undefined,
+      matchBy,
+    };
+    return await (names.isRenamed ? names.submit(request, send, signal) : send(request));
+  } catch (error) {
+    childIds?.giveBack();
+    throw error;
+  }
 }
 
 /** Checks the arguments of `all`. */

@@ -24,7 +24,11 @@ import {
 
 /** The options of one job. */
 export interface JobOptions {
-  /** Identifies the job within its method, in at most 256 characters. While it is kept, another submit with this id changes nothing. Default: a time-ordered UUID. */
+  /**
+   * Identifies the job within its method, in at most 256 characters. While it is kept, another submit with this id changes nothing,
+   * and fails with `JOB_ID_CONFLICT` if its input or transaction differs. Default: a time-ordered UUID. A child that is not
+   * idempotent gets an id from its position among its parent's submits, so that a retried parent finds it.
+   */
   readonly id?: string | undefined;
   /** The job starts no earlier than this long after the submit, and no earlier than `startAt`. */
   readonly delayMs?: Duration | undefined;
@@ -54,17 +58,16 @@ export interface JobOptions {
 export interface SubmitOptions extends JobOptions {
   /** Stored with the job, and passed to its handler. */
   readonly headers?: Headers | undefined;
-  /** Committed together with the jobs, unless all of their ids exist. */
+  /** Committed together with the jobs, unless it has been committed with them before. */
   readonly transaction?: JobTransaction | undefined;
   /**
    * The context of the handler that submits the jobs and waits for them. They inherit its fairness key and its propagated
    * headers. If the handler runs a job, they can also use its slot, and are kept, protected and cancelled with that job.
-   * Parents share a child with the same id and input, whatever its headers are, so put a tenant into the id or the input.
+   * Parents share a child with the same id and input.
    */
   readonly parent?: JobParent | undefined;
   /**
-   * What a `parent` gets if a child's id exists. With `id`, the id alone names the work, so it gets that job whatever its input
-   * is. With `input`, it never gets the result of another input. Default `input`.
+   * With `id`, the id alone names the work: a submit gets the existing job whatever its input and transaction are. Default `input`.
    */
   readonly matchBy?: 'input' | 'id' | undefined;
   /** Ends the wait for the acknowledgement. It does not cancel the job. */

@@ -240,10 +240,8 @@ export const CONSENSUS_REASONS = {
   JOB_ID_CONFLICT: {
     code: 'ALREADY_EXISTS',
     ...FINAL_REJECTION,
-    meaning:
-      "a child's id belongs to a job with another input, to one whose stored record has no digest of its input, or to a protected one",
-    remedy:
-      "set `matchBy: 'id'` if the id alone names the work; to do the work again, give the child another id or remove that job",
+    meaning: 'the id of a submitted job belongs to a job with another input or transaction, so nothing was stored',
+    remedy: "use another id, remove that job, or set `matchBy: 'id'` if the id alone names the work",
   },
   JOB_CONDITION_FAILED: {
     code: 'FAILED_PRECONDITION',

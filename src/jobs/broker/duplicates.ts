@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { CallPeer, Headers } from '../../rpc/index.js';
+import { idConflict } from '../protocol/messages.js';
 import { hasEnded } from '../protocol/status.js';
 import { isNeeded } from './child-index.js';
 import type { Claims } from './claims.js';
@@ -10,8 +11,17 @@ import { restartedBy } from './job-access.js';
 import type { JobGuard } from './job-guard.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobTable } from './job-table.js';
-import { type Account, depthOf, isSafeToRepeat, type JobRecord, linkOf, nameOf, type StoredParent } from './record.js';
-import { mayReadRoot, mayShareById, protectionOfRoot } from './sharing.js';
+import {
+  type Account,
+  depthOf,
+  isSafeToRepeat,
+  type JobRecord,
+  linkOf,
+  nameOf,
+  type StoredParent,
+  submitterOf,
+} from './record.js';
+import { mayShareById } from './sharing.js';
 
 /** A submitted job whose id exists. */
 export interface Duplicate {
@@ -22,20 +32,15 @@ export interface Duplicate {
   readonly isById: boolean;
 }
 
-/** What a parent does with a job that has its child's id. After a `conflict`, it cannot read the result. */
-export type Decision = 'use' | 'replace' | 'conflict';
-
 /**
- * Decides what a submit gets if its id exists. A parent gets its own child, or a job with the same input. It gets another job
- * only if it has stated that the id alone names the work.
+ * Decides what a submit gets if its id exists: the existing job if that has the same input or if the id alone names the work, and
+ * otherwise a conflict. Headers do not count, because a repeated submit has another trace or request id.
  */
 export class Duplicates {
   private readonly deps: BrokerDependencies;
   private readonly table: JobTable;
   private readonly claims: Claims;
   private readonly guard: JobGuard;
-  /** The warnings that have been logged, by parent or by queue. */
-  private readonly warned = new WeakMap<object, readonly string[]>();
 
   constructor(deps: BrokerDependencies, table: JobTable, claims: Claims, guard: JobGuard) {
     this.deps = deps;
@@ -44,42 +49,25 @@ export class Duplicates {
     this.guard = guard;
   }
 
-  /** Changes nothing. @param headers those of the submit */
+  /** Changes nothing. @param headers those of the submit @throws RpcError `JOB_ID_CONFLICT` */
   decide(
     { job, input, isById }: Duplicate,
-    attempt: ParentAttempt,
+    attempt: ParentAttempt | undefined,
     peer: CallPeer,
     headers: Headers | undefined,
-  ): Decision {
+  ): 'use' | 'replace' {
     const record = this.claims.recordOf(job);
     const match = this.matchInput(job, record, input);
-    if (isById) {
-      const isKnown = isSameInput(match) || attempt.parent.children.has(job);
-      const mayUse = isKnown || mayShareById(attempt.parent, job, record, this.deps.access);
-      return mayUse ? 'use' : this.conflict(job, attempt, PROTECTED_WARNING);
-    }
-    if (!hasParentWithId(job, record, attempt)) {
-      if (match === 'unknown') return this.decideForUnknownInput(job, record, attempt);
-      return match === 'different' ? this.conflict(job, attempt) : 'use';
-    }
-    if (attempt.parent.children.has(job)) {
-      if (match === 'different') this.warnOfChangedInput(job.id, attempt);
-      return 'use';
-    }
-    // An earlier submission with the parent's id has left the job.
-    if (match === 'identical' && haveSameHeaders(record.headers, headers)) return 'use';
-    if (this.isReplaceable(job, record, match) && mayChange(job, record, peer)) return 'replace';
-    return isSameInput(match) ? 'use' : this.conflict(job, attempt);
-  }
-
-  warnOfChangedInput(id: string, attempt: ParentAttempt): void {
-    this.warnOnce(attempt.parent, id, attempt, CHANGED_INPUT_WARNING);
-  }
-
-  removeReplaced(job: JobEntry, attempt: ParentAttempt): void {
-    if (job.state === 'succeeded' && !isSafeToRepeat(this.table.read(job)))
-      this.warnOnce(attempt.parent, job.id, attempt, REPEATED_WORK_WARNING);
-    this.table.remove(job, job.asChild?.parent?.wasRemoved === true);
+    if (!isById && attempt !== undefined && this.isReplaceable(job, record, attempt, peer))
+      return match === 'identical' && haveSameHeaders(record.headers, headers) ? 'use' : 'replace';
+    if (isSameInput(match)) return 'use';
+    const isOwn = attempt === undefined ? submitterOf(record) === nameOf(peer) : attempt.parent.children.has(job);
+    // Job records 1 and 2 have no digest. Their submitter must still be able to repeat its submit.
+    if (isOwn && match === 'unknown') return 'use';
+    if (!isById) throw idConflict(job, match === 'unknown' ? 'an input that is no longer known' : 'another input');
+    // A client's own requests for the result are checked when it makes them.
+    if (attempt === undefined || isOwn || mayShareById(attempt.parent, job, record, this.deps.access)) return 'use';
+    throw idConflict(job, "another input, and may be protected from the client of the parent's root");
   }
 
   /** Makes the job a child of the parent, so that it is kept for that parent and can use its slot. */
@@ -143,14 +131,6 @@ export class Duplicates {
     for (const { job } of shared) this.table.families.share(job, nameOf(peer), account);
   }
 
-  /** Job records 1 and 2 have no digest of the input. Parents that share such a child on purpose must still finish. */
-  private decideForUnknownInput(job: JobEntry, record: JobRecord, attempt: ParentAttempt): Decision {
-    if (!mayReadRoot(attempt.parent, protectionOfRoot(job, record), this.deps.access))
-      return this.conflict(job, attempt, PROTECTED_WARNING);
-    this.warnOnce(job.queue, job.id, attempt, UNKNOWN_INPUT_WARNING);
-    return 'use';
-  }
-
   /**
    * A job that is only kept for other parents runs again for a new one. Suppose that all parents share a child that fetches
    * exchange rates and is kept for a minute. One failed parent must not freeze those rates for a week.
@@ -161,16 +141,12 @@ export class Duplicates {
     this.table.updateWithInput(job, record, restartedBy(peer, record, this.wallMs(), true), input);
   }
 
-  /**
-   * Suppose that an order expires and is submitted again, and that the input of its payment has a timestamp. It must not be
-   * paid twice. Only a client that removes the parent asks for such work to be done again.
-   */
-  private isReplaceable(job: JobEntry, record: JobRecord, match: InputMatch): boolean {
-    if (!hasEnded(job.state) || isNeeded(job) || linkOf(record)?.isAdopted === true) return false;
-    const wasParentRemoved = job.asChild?.parent?.wasRemoved === true;
+  /** A corrected parent may reuse the ids of the children that its deleted predecessor has left, unless they are not idempotent. */
+  private isReplaceable(job: JobEntry, record: JobRecord, attempt: ParentAttempt, peer: CallPeer): boolean {
+    if (!isLeftover(job, record, attempt) || !hasEnded(job.state) || isNeeded(job)) return false;
     // A removal has cancelled the job's descendants, so those that still run do so for others.
-    if (this.table.children.has(job) && !wasParentRemoved) return false;
-    return isSafeToRepeat(record) || (match === 'different' && wasParentRemoved);
+    if (this.table.children.has(job) && job.asChild?.parent?.wasRemoved !== true) return false;
+    return isSafeToRepeat(record) && mayChange(job, record, peer);
   }
 
   /** A job that is not deeper than the parent might never get the slot in which the parent waits for it. */
@@ -188,21 +164,8 @@ export class Duplicates {
     if (before === undefined) this.table.families.setParent(job, parent, next);
   }
 
-  /** A parent that does not read the result would not notice. */
-  private conflict(job: JobEntry, attempt: ParentAttempt, warning = CONFLICT_WARNING): Decision {
-    this.warnOnce(job.queue, job.id, attempt, warning);
-    return 'conflict';
-  }
-
   private matchInput(job: JobEntry, record: JobRecord, input: Uint8Array): InputMatch {
     return matchInput(record, () => this.table.messageOf(job, record), input);
-  }
-
-  private warnOnce(subject: object, child: string, { link }: ParentAttempt, message: string): void {
-    const logged = this.warned.get(subject) ?? [];
-    if (logged.includes(message)) return;
-    this.warned.set(subject, [...logged, message]);
-    this.deps.logger.warn({ method: link.method, job: link.id, child }, message);
   }
 
   private wallMs(): number {
@@ -247,14 +210,3 @@ function haveSameHeaders(a: Headers | undefined, b: Headers | undefined): boolea
   const trace = { traceparent: '', tracestate: '' };
   return isDeepStrictEqual({ ...a, ...trace }, { ...b, ...trace });
 }
-
-const CHANGED_INPUT_WARNING =
-  'a parent has submitted its child again with another input, and gets the result of the first input: compute the same input each time, or use another id';
-const CONFLICT_WARNING =
-  "a child was not stored, because its id belongs to a job whose input differs or is unknown: set matchBy: 'id' if the id alone names the work; to do the work again, give the child another id or remove that job";
-const PROTECTED_WARNING =
-  "a child was not stored, because its id belongs to a job that may be protected from the client of the parent's root: use another id, or give that client the permissions of the job's submitter";
-const REPEATED_WORK_WARNING =
-  "a child that is not idempotent and has succeeded runs again, because its parent was removed and has submitted it with another input: set matchBy: 'id' if the id alone names the work";
-const UNKNOWN_INPUT_WARNING =
-  'a parent shares a succeeded job whose record has no digest of its input, so their inputs cannot be compared';

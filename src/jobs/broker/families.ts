@@ -57,8 +57,9 @@ export class Families {
     if (depth > LIMITS.jobDepthMax) {
       throw clusterError('OUT_OF_RANGE', `a job can have ${LIMITS.jobDepthMax} ancestors`, { maybeExecuted: false });
     }
+    // Only `retry()` asks for unsuccessful work again. A new submission with the id of a deleted parent does not.
     const retriedAtMs = restart === undefined || restart.isByParent === true ? 0 : restart.atMs;
-    const requestedAtMs = Math.max(retriedAtMs, parent?.requestedAtMs ?? submittedAtMs);
+    const requestedAtMs = Math.max(retriedAtMs, parent?.requestedAtMs ?? 0);
     const sinceMs = restart?.atMs ?? submittedAtMs;
     const account = accountOf(claim.record);
     const { method, id } = claim.entry;

@@ -1,8 +1,8 @@
-/** A result replaces its job's input. A digest remains, so that a parent never takes the result of another input. */
+/** A result replaces its job's input. A digest remains, so that a submit never gets the result of another input. */
 import { hash } from 'node:crypto';
 import { sortKeys } from '../../rpc/index.js';
 import { fromBytes, toBytes } from '../protocol/messages.js';
-import { INLINE_BYTES_MAX, type JobRecord } from './record.js';
+import type { JobRecord } from './record.js';
 
 /** What a job keeps when it succeeds: the digest of its input, followed by that with sorted keys if it differs. */
 export function digestOf({ requestId }: JobRecord, input: Uint8Array): string {
@@ -16,14 +16,15 @@ export type InputMatch = 'identical' | 'reordered' | 'different' | 'unknown';
 
 /** @param stored returns the input of a job that has not succeeded */
 export function matchInput({ state, inputDigest }: JobRecord, stored: () => Uint8Array, input: Uint8Array): InputMatch {
-  if (state !== 'succeeded') {
-    const own = stored();
-    if (Buffer.compare(own, input) === 0) return 'identical';
-    return Buffer.compare(withSortedKeys(own), withSortedKeys(input)) === 0 ? 'reordered' : 'different';
-  }
+  if (state !== 'succeeded') return compareInputs(stored(), input);
   if (inputDigest === undefined) return 'unknown';
   if (inputDigest.startsWith(digest(input))) return 'identical';
   return inputDigest.endsWith(digest(withSortedKeys(input))) ? 'reordered' : 'different';
+}
+
+export function compareInputs(a: Uint8Array, b: Uint8Array): InputMatch {
+  if (Buffer.compare(a, b) === 0) return 'identical';
+  return Buffer.compare(withSortedKeys(a), withSortedKeys(b)) === 0 ? 'reordered' : 'different';
 }
 
 export function isSameInput(match: InputMatch): boolean {
@@ -34,9 +35,9 @@ function digest(input: Uint8Array): string {
   return hash('sha256', input, 'base64').slice(0, DIGEST_CHARS);
 }
 
-/** Two handlers may build the same object in a different order. Decoding large inputs would block the leader. */
+/** Two submitters may build the same object in a different order. Decoding large inputs would block the leader. */
 function withSortedKeys(input: Uint8Array): Uint8Array {
-  if (input.length > INLINE_BYTES_MAX) return input;
+  if (input.length > SORTED_BYTES_MAX) return input;
   try {
     return toBytes(sortKeys(fromBytes(input)), 'input');
   } catch {
@@ -45,5 +46,6 @@ function withSortedKeys(input: Uint8Array): Uint8Array {
   }
 }
 
+const SORTED_BYTES_MAX = 4 * 1024;
 /** 132 bits. */
 const DIGEST_CHARS = 22;

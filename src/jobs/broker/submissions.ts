@@ -4,6 +4,7 @@ import { CHAIN_HEADER, parseFilter } from '../../client/index.js';
 import type { CallPeer, Headers } from '../../rpc/index.js';
 import { JOB_HEADER } from '../protocol/job-header.js';
 import {
+  idConflict,
   type JobRef,
   type JobSubmission,
   type SubmitReply,
@@ -11,24 +12,15 @@ import {
   toSubmitter,
 } from '../protocol/messages.js';
 import type { BrokerDependencies } from './dependencies.js';
-import type { Decision, Duplicate, Duplicates } from './duplicates.js';
+import type { Duplicate, Duplicates } from './duplicates.js';
 import { type Families, isCancelled, type ParentAttempt } from './families.js';
 import { SHARE_BYTES } from './family-store.js';
+import { compareInputs } from './input-digest.js';
 import type { JobEntry, JobQueue } from './job-queue.js';
 import type { JobQuota } from './job-quota.js';
 import type { JobTable } from './job-table.js';
 import { stepOf, type Write } from './journal.js';
-import {
-  accountOf,
-  INLINE_BYTES_MAX,
-  inputKey,
-  type JobRecord,
-  nameOf,
-  recordKey,
-  sizeOf,
-  stampOf,
-  submitterOf,
-} from './record.js';
+import { accountOf, INLINE_BYTES_MAX, inputKey, type JobRecord, nameOf, recordKey, sizeOf, stampOf } from './record.js';
 import { encodeRecord } from './record-codec.js';
 
 /** Admits new jobs within the quota, and stores them. */
@@ -40,8 +32,6 @@ export class Submissions {
   private readonly quota: JobQuota;
   private readonly families: Families;
   private readonly duplicates: Duplicates;
-  /** The methods for which a skipped transaction has been logged. */
-  private readonly warned = new WeakSet<JobQueue>();
 
   constructor(deps: BrokerDependencies, table: JobTable, quota: JobQuota, families: Families, duplicates: Duplicates) {
     this.quota = quota;
@@ -51,7 +41,7 @@ export class Submissions {
     this.duplicates = duplicates;
   }
 
-  /** The caller waits for the journal. @throws RpcError `JOBS_FULL`, `JOB_CONDITION_FAILED` */
+  /** The caller waits for the journal. @throws RpcError `JOBS_FULL`, `JOB_ID_CONFLICT`, `JOB_CONDITION_FAILED` */
   async submit(request: SubmitRequest, peer: CallPeer, headers: Headers): Promise<SubmitReply> {
     const { table, families, duplicates } = this;
     const { method, jobs, transaction } = request;
@@ -63,8 +53,9 @@ export class Submissions {
     const account = accountOf(origin);
     const queue = this.queueOf(method, peer);
     const sorted = this.sortOut(queue, request, origin, attempt, peer);
-    const { areNew, fresh } = sorted;
-    const { use: existing, replace: replaced, conflict: conflicts } = sorted.duplicates;
+    const { areNew, fresh, existing, replaced } = sorted;
+    if (transaction !== undefined && request.matchBy !== 'id' && !areNew.includes(true))
+      this.checkSkippedTransaction(existing, origin);
     const shared = existing.filter((each) => duplicates.isNewlyShared(each, attempt, peer));
     const bytes = fresh.reduce((sum, job) => sum + sizeOf(job, job.record, job.encoded), shared.length * SHARE_BYTES);
     if (bytes > 0) this.quota.checkSubmit(account, bytes, attempt !== undefined);
@@ -73,14 +64,13 @@ export class Submissions {
     // Before the transaction, so that these jobs do not expire during its commit.
     if (attempt === undefined) duplicates.shareWithClient(shared, peer, account);
     else {
-      for (const { job } of replaced) duplicates.removeReplaced(job, attempt);
+      for (const { job } of replaced) table.remove(job, job.asChild?.parent?.wasRemoved === true);
       for (const each of existing) duplicates.link(each, attempt, peer);
     }
 
     const isRepeated = fresh.length === 0 && jobs.length > 0;
     if (transaction === undefined) this.store(fresh, attempt);
     else if (!isRepeated) await this.commitWith(transaction, fresh, bytes, peer, attempt);
-    else this.checkSkippedTransaction(queue, [...existing, ...conflicts], origin);
 
     if (attempt === undefined) return areNew;
     await this.continueFamily(attempt, existing, peer);
@@ -127,7 +117,7 @@ export class Submissions {
     };
   }
 
-  /** Separates the jobs that have to be stored from those whose id exists. */
+  /** Separates the jobs that have to be stored from those whose id exists. @throws RpcError `JOB_ID_CONFLICT` */
   private sortOut(
     queue: JobQueue,
     { method, jobs, requestId, matchBy }: SubmitRequest,
@@ -135,8 +125,7 @@ export class Submissions {
     attempt: ParentAttempt | undefined,
     peer: CallPeer,
   ): SortedJobs {
-    const { duplicates } = this;
-    const sorted: SortedJobs = { areNew: [], fresh: [], duplicates: { use: [], replace: [], conflict: [] } };
+    const sorted: SortedJobs = { areNew: [], fresh: [], existing: [], replaced: [] };
     const inputs = new Map<string, Uint8Array>();
     const isById = matchBy === 'id';
     const isActor = jobs.some(({ actorKey }) => actorKey !== undefined) && this.isActor(queue);
@@ -144,8 +133,8 @@ export class Submissions {
       const { id, input } = submission;
       const first = inputs.get(id);
       if (first !== undefined) {
-        if (attempt !== undefined && !isById && Buffer.compare(first, input) !== 0)
-          duplicates.warnOfChangedInput(id, attempt);
+        if (!isById && compareInputs(first, input) === 'different')
+          throw idConflict({ method, id }, 'another input in the same submit');
         sorted.areNew.push(false);
         continue;
       }
@@ -156,12 +145,14 @@ export class Submissions {
         continue;
       }
       const duplicate = job && { job, input, isById };
-      const decision = duplicate && attempt && duplicates.decide(duplicate, attempt, peer, origin.headers);
-      if (job === undefined || decision === 'replace') {
-        sorted.areNew.push(true);
-        sorted.fresh.push(this.prepare(queue, submission, origin, isActor));
-      } else sorted.areNew.push(this.isFromSameRequest(job, origin));
-      if (duplicate !== undefined) sorted.duplicates[decision ?? 'use'].push(duplicate);
+      if (duplicate !== undefined && this.duplicates.decide(duplicate, attempt, peer, origin.headers) === 'use') {
+        sorted.areNew.push(this.isFromSameRequest(duplicate.job, origin));
+        sorted.existing.push(duplicate);
+        continue;
+      }
+      if (duplicate !== undefined) sorted.replaced.push(duplicate);
+      sorted.areNew.push(true);
+      sorted.fresh.push(this.prepare(queue, submission, origin, isActor));
     }
     return sorted;
   }
@@ -196,15 +187,10 @@ export class Submissions {
   }
 
   /** A duplicate's transaction is skipped, so that a submit can be repeated. That is only right if it is the same one. */
-  private checkSkippedTransaction(queue: JobQueue, existing: readonly Duplicate[], origin: Origin): void {
-    const wasApplied = ({ job }: Duplicate): boolean =>
-      this.table.read(job).transactionDigest === origin.transactionDigest;
-    if (this.warned.has(queue) || existing.length === 0 || existing.some(wasApplied)) return;
-    this.warned.add(queue);
-    this.deps.logger.warn(
-      { method: queue.method, job: existing[0]?.job.id, submitter: submitterOf(origin) },
-      'a transaction was skipped, because a job with this id was submitted without it: check isDuplicate, or use a new id',
-    );
+  private checkSkippedTransaction(existing: readonly Duplicate[], { transactionDigest }: Origin): void {
+    const [first] = existing;
+    const wasApplied = existing.some(({ job }) => this.table.read(job).transactionDigest === transactionDigest);
+    if (first !== undefined && !wasApplied) throw idConflict(first.job, 'another transaction, or none');
   }
 
   private prepare(queue: JobQueue, job: JobSubmission, origin: Origin, isActor: boolean): NewJob {
@@ -286,8 +272,9 @@ interface SortedJobs {
   /** For each job of the request. One that an earlier copy of the same request has stored counts as new. */
   readonly areNew: boolean[];
   readonly fresh: NewJob[];
-  /** Each of those to replace also has a successor in `fresh`. */
-  readonly duplicates: Record<Decision, Duplicate[]>;
+  readonly existing: Duplicate[];
+  /** Each has a successor in `fresh`. */
+  readonly replaced: Duplicate[];
 }
 
 interface NewJob extends JobRef {
@@ -296,9 +283,9 @@ interface NewJob extends JobRef {
   readonly writes: readonly [record: Write, ...input: Write[]];
 }
 
-function stampsOf(jobs: readonly JobSubmission[], { fresh, duplicates }: SortedJobs): (string | null)[] {
+function stampsOf(jobs: readonly JobSubmission[], { fresh, existing }: SortedJobs): (string | null)[] {
   const stamps = new Map(fresh.map(({ id, record }) => [id, stampOf(record)]));
-  for (const { job } of duplicates.use) stamps.set(job.id, stampOf(job));
+  for (const { job } of existing) stamps.set(job.id, stampOf(job));
   return jobs.map(({ id }) => stamps.get(id) ?? null);
 }
 

@@ -9,14 +9,17 @@ export interface JobHeader {
   readonly token: string;
   /** The name under which the job is stored, which may be an earlier one. */
   readonly method: string;
+  /** Distinguishes the job from earlier and later ones with its id, if the leader has sent that. */
+  readonly stamp?: string | undefined;
 }
 
-export function formatJobHeader({ id, attempt, isLastAttempt, token, method }: JobHeader): string {
-  return `${attempt} ${encodeURIComponent(id)} ${isLastAttempt ? 'last' : 'more'} ${token} ${method}`;
+export function formatJobHeader({ id, attempt, isLastAttempt, token, method, stamp = '' }: JobHeader): string {
+  return `${attempt} ${encodeURIComponent(id)} ${isLastAttempt ? 'last' : 'more'} ${token} ${method} ${stamp}`;
 }
 
 export function parseJobHeader(value: string | undefined): JobHeader | undefined {
-  const [attempt, id, remaining, token, method] = value?.split(' ') ?? [];
+  const [attempt, id, remaining, token, method, stamp] = value?.split(' ') ?? [];
   if (id === undefined || token === undefined || method === undefined) return undefined;
-  return { id: decodeURIComponent(id), attempt: Number(attempt), isLastAttempt: remaining === 'last', token, method };
+  const isLastAttempt = remaining === 'last';
+  return { id: decodeURIComponent(id), attempt: Number(attempt), isLastAttempt, token, method, stamp };
 }

@@ -69,7 +69,11 @@ export interface JobRef {
 export interface StampedRef extends JobRef {
   /** Limits the request to one submission with this id. */
   readonly stamp?: string | undefined;
+  /** Who asks, within one client: the values of headers, or `null` for those in which its submit differs from the job. */
+  readonly askedWith?: AskedWith | undefined;
 }
+
+export type AskedWith = Readonly<Record<string, string | null>>;
 
 export interface RequestCopy {
   /** A random number that all copies share. It also keeps a repeated submit from being reported as its own duplicate. */
@@ -90,7 +94,7 @@ export interface SubmitRequest extends RequestCopy {
   readonly matchBy?: 'input' | 'id' | undefined;
 }
 
-/** Says whether each job is new. A parent also gets stamps, but none for a job that has a child's id and another input. */
+/** Says whether each job is new. A parent also gets stamps. A leader may report a child's conflict as `null`. */
 export type SubmitReply =
   | readonly boolean[]
   | { readonly areNew: readonly boolean[]; readonly stamps: readonly (string | null)[] };
@@ -218,6 +222,8 @@ export interface TakeReply {
 }
 
 export interface AttemptOrder extends JobRef {
+  /** Distinguishes the job from earlier and later ones with its id. */
+  readonly stamp?: string | undefined;
   /** Identifies the claim. */
   readonly token: string;
   readonly attempt: number;
@@ -274,6 +280,8 @@ export interface ReportBase {
   readonly token: string;
   /** The permissions that the handler has checked so far, and that were granted. */
   readonly permissions?: readonly string[] | undefined;
+  /** What the handler has read about its caller so far; see `caller-reads.ts`. */
+  readonly reads?: readonly string[] | undefined;
 }
 
 export interface FailureReport extends ReportBase {
@@ -332,11 +340,12 @@ export function unknownJob({ method, id }: JobRef): RpcError {
   );
 }
 
-export function idConflict({ method, id }: JobRef): RpcError {
-  const problem = `the job ${JSON.stringify(id)} of ${method} was not submitted by this parent, and its input differs or is unknown`;
-  const remedy =
-    "set matchBy: 'id' if the id alone names the work; to do the work again, give the child another id or remove that job";
-  return RpcError.of('JOB_ID_CONFLICT', `${problem}: ${remedy}`);
+/** @param difference what the existing job has. It must not describe that job's input, which may be another client's. */
+export function idConflict({ method, id }: JobRef, difference: string): RpcError {
+  const remedy = "use another id, remove that job, or set matchBy: 'id' if the id alone names the work";
+  return RpcError.of('JOB_ID_CONFLICT', `the job ${JSON.stringify(id)} of ${method} has ${difference}: ${remedy}`, {
+    details: { id },
+  });
 }
 
 /** Truncates text, and keeps it well-formed. */

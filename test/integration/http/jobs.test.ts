@@ -63,7 +63,10 @@ describe('durable jobs through the gateway', () => {
   it('stores one job for each user and idempotency key', async () => {
     const key = { 'idempotency-key': 'order-17' };
     const job = await submit(`${url}/echo`, '{"$bigint":"7"}', { ...ADA, ...key });
-    expect(await submit(`${url}/echo`, '2', { ...ADA, ...key })).to.equal(job);
+    expect(await submit(`${url}/echo`, '{ "$bigint": "7" }', { ...ADA, ...key })).to.equal(job);
+    const reused = await post(`${url}/echo`, '2', { ...ASYNC, ...ADA, ...key });
+    expect(reused.status).to.equal(422);
+    expect(await reused.json()).to.nested.include({ 'flotilla.reason': 'JOB_ID_CONFLICT' });
     expect(await submit(`${url}/echo`, '3', { ...BOB, ...key })).to.not.equal(job);
     await readWhen(job, 'result');
     expect(await read(job, 'DELETE')).to.deep.include({ state: 'succeeded', result: { $bigint: '7' } });

@@ -12,15 +12,25 @@ export const INVARIANTS = {
     }
   },
 
+  *'a duplicate has the input of a stored job'(history) {
+    for (const submit of history.submits) {
+      if (submit.reply?.isDuplicate !== true) continue;
+      // The submit of a killed worker may have stored its job without a reply.
+      const isFirst = (other: Submit) => other.reply?.isDuplicate !== true && !hasConflicted(history, other);
+      const { label } = submit.job.input;
+      if (!history.submitsOf(submit.job).some((other) => isFirst(other) && other.job.input.label === label))
+        yield `${describe(submit)} was accepted, but never stored`;
+    }
+  },
+
   *'a child that is not idempotent starts once'(history) {
     const runs = history.runs.filter(({ submit }) => submit.job.method === 'once');
     for (const [at, { submit, atMs }] of runs.entries()) {
       const earlier = runs.slice(0, at).findLast((run) => isSameChild(history, run.submit, submit));
       if (earlier === undefined) continue;
-      // A client that submits a deleted root again asks for its unsuccessful children, as with `retry()`.
       const isRequested =
         earlier.submit === submit
-          ? history.wasRequested(['retry', 'submit'], history.lineageOf(submit.job), earlier.atMs, atMs)
+          ? history.wasRequested(['retry'], history.lineageOf(submit.job), earlier.atMs, atMs)
           : history.wasRequested(['remove'], [submit.job], earlier.submit.atMs, atMs);
       if (!isRequested) yield `${describe(submit)} started at ${earlier.atMs} and ${atMs}`;
     }
@@ -30,7 +40,7 @@ export const INVARIANTS = {
     for (const submit of history.submits) {
       if (submit.reply?.isDuplicate !== false) continue;
       const earlier = history.submits.findLast(
-        (other) => isSameChild(history, other, submit) && other.atMs < submit.atMs && hasGotChild(history, other),
+        (other) => isSameChild(history, other, submit) && other.atMs < submit.atMs && other.reply !== undefined,
       );
       if (earlier !== undefined && !history.wasRequested(['remove'], [submit.job], earlier.atMs, submit.reply.atMs)) {
         yield `${describe(submit)} was stored again`;
@@ -114,31 +124,29 @@ function isCancellationExplained(history: History, outcome: Outcome): boolean {
   const { job, parent, reply } = submit;
   if (history.wasRequested(CANCELLING, [job], (parent?.submit ?? submit).atMs, atMs)) return true;
   if (wasParentCancelled(history, outcome)) return true;
+  // A job that is not idempotent stays cancelled for a new submission of its parent.
   return (
-    !hasOneFamily(history, job) && history.wasRequested(CANCELLING, history.lineageOf(job), 0, reply?.atMs ?? atMs)
+    (job.method === 'once' || !hasOneFamily(history, job)) &&
+    history.wasRequested(CANCELLING, history.lineageOf(job), 0, reply?.atMs ?? atMs)
   );
 }
 
 /**
- * The ended child of a parent's earlier submission is no obstacle after a client has removed its family. After an expiry, it is
- * one if it is not idempotent, or if its own children still run.
+ * The ended child of a parent's earlier submission is no obstacle, unless it is not idempotent, or its family has only expired and
+ * its own children still run.
  */
 function isConflictExplained(history: History, { job, atMs }: Submit): boolean {
   const rivals = history.submitsOf(job).filter((other) => other.job.input.label !== job.input.label);
   if (rivals.length === 0) return false;
   const listed = history.listings.findLast((listing) => listing.atMs <= atMs)?.jobs.get(keyOf(job));
-  if (history.isContested(job) || listed === undefined || !hasEnded(listed.state)) return true;
+  if (job.method === 'once' || history.isContested(job) || listed === undefined || !hasEnded(listed.state)) return true;
   const lineage = history.lineageOf(job).map(keyOf);
-  const needsRemoval = job.method === 'once' || rivals.some((rival) => rival.job.input.children.length > 0);
+  const needsRemoval = rivals.some((rival) => rival.job.input.children.length > 0);
   return needsRemoval && history.expiries().some((expiry) => lineage.includes(keyOf(expiry.job)));
 }
 
-/** The submit of a duplicate also succeeds if the id belongs to another job. Only its outcome shows that. */
-function hasGotChild({ outcomes }: History, submit: Submit): boolean {
-  if (submit.reply === undefined) return false;
-  return (
-    !submit.reply.isDuplicate || outcomes.some((each) => each.submit === submit && each.reason !== 'JOB_ID_CONFLICT')
-  );
+function hasConflicted({ outcomes }: History, submit: Submit): boolean {
+  return outcomes.some((each) => each.submit === submit && each.reason === 'JOB_ID_CONFLICT');
 }
 
 /** Whether one submission of a parent has made both submits, for the same child. */

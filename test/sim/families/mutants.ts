@@ -16,6 +16,9 @@ const BUGS: Readonly<Record<keyof typeof INVARIANTS, Bugs>> = {
   "a result is a function of the job's input": {
     'gives a parent any job with the id of its child': () => replace(Duplicates.prototype, 'decide', () => 'use'),
   },
+  'a duplicate has the input of a stored job': {
+    'accepts any input from a client': () => replace(Duplicates.prototype, 'decide', decideOnlyForParents),
+  },
   'a child that is not idempotent starts once': {
     'lets the children of a running parent expire': () => replace(ChildIndex.prototype, 'link', linkWithoutKeeping),
   },
@@ -48,6 +51,12 @@ export const MUTANTS: readonly Mutant[] = Object.entries(BUGS).flatMap(([invaria
 );
 
 const { link } = ChildIndex.prototype;
+const { decide } = Duplicates.prototype;
+
+function decideOnlyForParents(this: Duplicates, ...values: Parameters<typeof decide>): ReturnType<typeof decide> {
+  const [, attempt] = values;
+  return attempt === undefined ? 'use' : decide.apply(this, values);
+}
 
 function linkWithoutKeeping(this: ChildIndex, ...values: Parameters<typeof link>): JobEntry['asChild'] {
   return Object.assign(link.apply(this, values), { openParents: 0 });

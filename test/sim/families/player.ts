@@ -76,8 +76,12 @@ export class Player {
   private async submit(tenant: Tenant, job: PlannedJob): Promise<void> {
     const { history, site } = this;
     const submit: Submit = { job, parent: undefined, atMs: this.nowMs };
-    const { isDuplicate } = await sendSubmit(history, site.cluster.clock, site.clients[tenant], submit);
-    if (isDuplicate) return;
+    try {
+      await sendSubmit(history, site.cluster.clock, site.clients[tenant], submit);
+    } catch (error) {
+      history.outcomes.push({ submit, atMs: this.nowMs, reason: RpcError.from(error).reason });
+    }
+    if (submit.reply?.isDuplicate !== false) return;
     history.requests.push({ type: 'submit', job, atMs: submit.atMs, endMs: this.nowMs });
     if (isRoot(job)) this.roots.set(keyOf(job), submit);
   }

@@ -69,19 +69,38 @@ describe('a child whose id exists', () => {
     });
   }
 
-  it('is not repeated after its parent has only expired, if it is not idempotent', async () => {
-    const { books, build, run, advance } = await bookCluster();
-    const book = (text: string) => ({ parts: [{ text, method: 'print' as const }] });
-    await run(books.build.configure({ keepCount: 0 }));
-    await build('a', book('first'));
-    await run(books.build.get('a').remove());
-    expect(await build('a', book('second'))).to.equal('second');
-    // The child passes to the submission that reuses it, so this removal no longer counts.
-    await run(books.build.get('a').remove());
-    await build('a', book('second'));
-    await advance(31_000);
-    expect(await build('a', book('third'))).to.equal('JOB_ID_CONFLICT');
-  });
+  for (const end of ['was removed', 'has expired']) {
+    it(`is not repeated after its parent ${end}, if it is not idempotent`, async () => {
+      const { books, build, run, advance, started } = await bookCluster();
+      const book = (text: string) => ({ parts: [{ text, method: 'print' as const }] });
+      await run(books.build.configure({ keepCount: 0 }));
+      await build('a', book('first'));
+      await (end === 'was removed' ? run(books.build.get('a').remove()) : advance(31_000));
+      expect(await build('a', book('second'))).to.equal('JOB_ID_CONFLICT');
+      expect(started).to.deep.equal(['a', 'a/0', 'a']);
+      for (const job of [books.build.get('a'), books.print.get('a/0')]) await run(job.remove());
+      expect(await build('a', book('second'))).to.equal('second');
+    });
+  }
+
+  for (const [reason, ms] of [
+    ['JOB_CANCELLED', 5_000],
+    ['APPLICATION', 0],
+  ] as const) {
+    it(`that is not idempotent starts again after ${reason} for a retry, but not for a new submission`, async () => {
+      const { books, build, run, advance, started, failing } = await bookCluster();
+      const book = { parts: [{ text: 'paid', method: 'print' as const, ms }] };
+      failing.add('a/0');
+      const first = await run(books.build(book, { id: 'a' }));
+      await advance(2_000);
+      await run(first.remove());
+      failing.clear();
+      expect(await build('a', book)).to.equal(reason);
+      expect(started).to.deep.equal(['a', 'a/0', 'a']);
+      await run(books.build.get('a').retry());
+      expect(await build('a', book)).to.equal('paid');
+    });
+  }
 
   it('is replaced after a correction of only its headers or the order of its keys', async () => {
     const { work, run, advance, runs } = await bookCluster();
@@ -119,23 +138,6 @@ describe('a child whose id exists', () => {
     ]);
   });
 
-  it('is only a duplicate for a parent that does not read the result of another input', async () => {
-    const { work, run, advance, runs, warnings } = await bookCluster();
-    await run(work.safe({ ms: 1e9 }));
-    await advance(2_000);
-    await run((await run(work.once({ ms: 1 }, { id: 'x' }))).result());
-    const parent = runs[0]!.context;
-    const once = jobs(parent.client).method('work.once');
-    const child = await run(once({ ms: 2 }, { id: 'x', parent }));
-    expect(child.isDuplicate).to.equal(true);
-    expect(await run(child.status())).to.not.have.property('result');
-    for (const handle of [child, once.get('x')]) await rejects(run(handle.result()), /its input differs/);
-    expect(warnings.join()).to.include('a child was not stored');
-    const foreign = await run(work.once({}, { id: 'y', delayMs: '1h' }));
-    expect(await run((await run(once({ ms: 2 }, { id: 'y', parent }))).cancel())).to.equal(false);
-    expect((await run(foreign.status()))?.state).to.equal('delayed');
-  });
-
   it('starts again when a parent that shares it is retried', async () => {
     const { books, build, run, failing } = await bookCluster();
     const book = { parts: [{ id: 'x', text: 'cover' }], ms: 1_000 };
@@ -146,10 +148,10 @@ describe('a child whose id exists', () => {
     expect(await build('b', book)).to.equal('cover');
   });
 
-  it('keeps its first input when its own parent computes another, with a warning', async () => {
-    const { build, warnings } = await bookCluster();
-    expect(await build('a', { parts: [{}, {}], isUnstable: true })).to.equal('11');
-    expect(warnings.filter((line) => /child again with another input.*"a\/0"/.test(line))).to.have.length(1);
+  it('conflicts with another input that a later attempt of its own parent computes', async () => {
+    const { build, started } = await bookCluster();
+    expect(await build('a', { parts: [{}], isUnstable: true })).to.equal('JOB_ID_CONFLICT');
+    expect(started).to.deep.equal(['a', 'a/0', 'a']);
   });
 
   it('is unknown to its parent after another job has taken its id', async () => {

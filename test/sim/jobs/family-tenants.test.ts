@@ -56,7 +56,7 @@ describe('the families of two tenants', () => {
     const { run, advance, tenant, books } = await bookCluster();
     await run((await tenant('acme', ['call:*', 'publish'])).build(SECRET, { id: 'a' }));
     await advance(2_000);
-    await rejects(run((await run(books.render({}, { id: 'a/0/0' }))).result()), /publish/);
+    await rejects(run((await run(books.render({}, { id: 'a/0/0', matchBy: 'id' }))).result()), /publish/);
     const job = await run(books.render({ text: 'salaries' }, { id: 'a/0/0' }));
     expect(await run(job.result())).to.equal('salaries');
     await rejects(run(job.remove()), /publish/);

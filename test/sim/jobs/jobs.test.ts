@@ -14,7 +14,7 @@ describe('a durable job', () => {
     const { cluster, client, operator, directors, work, run, advance, start, runs } = await jobCluster();
     const options = { id: 'ä/1', headers: { tenant: 'a' }, fairnessKey: 'a' };
     await run(work.once({ data: new Uint8Array(5_000) }, options));
-    await run(work.once({}, options));
+    await run(work.once({ data: new Uint8Array(5_000) }, options));
     cluster.kill(client);
     await advance(3_000);
     expect(directors[0]!.status().queues?.[0]).to.include({ method: 'work.once', waiting: 1, slots: 0 });
@@ -209,16 +209,12 @@ describe('a durable job', () => {
     ]);
   });
 
-  it('applies the transaction of a submit without jobs, and warns when a duplicate skips another one', async () => {
-    const { client, work, run, warnings } = await jobCluster();
+  it('applies the transaction of a submit without jobs', async () => {
+    const { client, work, run } = await jobCluster();
     const put = (value: string) => ({ do: [{ put: 'order', value }] });
     await run(work.once.list());
     await run(work.once.all([], { transaction: put('open') }));
     expect((await run(client.metadata.get('order')))?.version).to.equal(1);
-    for (const _ of [1, 2]) await run(work.once({}, { id: 'a', transaction: put('paid') }));
-    expect(warnings.join()).to.not.include('transaction');
-    expect((await run(work.once({}, { id: 'a', transaction: put('refunded') }))).isDuplicate).to.equal(true);
-    expect(warnings.join()).to.include('a transaction was skipped');
   });
 
   it('does not repeat the transaction of a submit without jobs after a lost reply', async () => {

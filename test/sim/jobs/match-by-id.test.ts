@@ -19,7 +19,7 @@ describe('a child whose id alone names the work', () => {
 
   it('is the existing job with matchBy, which the conflict names', async () => {
     const { run, result, parent, once } = await withParent(await bookCluster());
-    await rejects(run((await run(once({ ms: 2 }, { id: 'x', parent }))).result()), /matchBy: 'id'/);
+    await rejects(run(once({ ms: 2 }, { id: 'x', parent })), /matchBy: 'id'/);
     const child = await run(once({ ms: 2 }, { id: 'x', parent, matchBy: 'id' }));
     expect([child.isDuplicate, await run(child.result()), await run(once.get('x').result())]).to.deep.equal([
       true,
@@ -47,15 +47,9 @@ describe('a child whose id alone names the work', () => {
     expect(await build('b', { parts: [{ id: 'x', text: 'second' }] })).to.equal('first');
   });
 
-  it('otherwise runs again, with a warning if it is not idempotent', async () => {
-    const { books, build, run, warnings } = await bookCluster();
-    const book = (text: string) => ({ parts: [{ text }, ...printed(text).parts] });
-    await build('a', book('1'));
-    await run(books.build.get('a').remove());
-    expect(await build('a', book('2'))).to.equal('22');
-    const logged = warnings.filter((line) => line.includes('runs again'));
-    expect(logged).to.have.length(1);
-    expect(logged[0]).to.include("matchBy: 'id'").and.include('"child":"x"');
+  it('keeps its first input when its own parent computes another', async () => {
+    const { build } = await byId();
+    expect(await build('a', { parts: [{}, {}], isUnstable: true })).to.equal('11');
   });
 
   describe('and that another client has submitted', () => {
@@ -132,14 +126,14 @@ describe('a child whose id alone names the work', () => {
     });
 
     it('is never repeated for a corrected parent, even if that may not have its result', async () => {
-      const { build, run, tenant, operator, started, warnings } = await byId();
+      const { build, run, tenant, operator, started } = await byId();
       await run(operator.admin.setAccess('worker:*', ['call:*', 'pay']));
       const order = (text: string) => ({ parts: [{ ...printed(text).parts[0], permission: 'pay' }] });
       const [shop, support] = [await tenant('shop', ['call:*']), await tenant('support', ['call:books.build'])];
       await build('a', order('first'), shop);
       await run(shop.build.get('a').remove());
       expect(await build('a', order('second'), support)).to.equal('JOB_ID_CONFLICT');
-      expect(warnings.join()).to.include('may be protected');
+      await rejects(run(support.build.get('a').result()), /may be protected/);
       await run(shop.build.get('a').remove());
       expect(await build('a', order('second'), shop)).to.equal('first');
       expect(started.filter((id) => id === 'x')).to.have.length(1);

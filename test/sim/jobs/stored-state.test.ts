@@ -90,20 +90,30 @@ describe('stored jobs', () => {
     expect(ids()).to.equal('next');
   });
 
-  it('are shared in record format 2, whose inputs are unknown, unless they are protected', async () => {
+  it('are shared in record format 2, whose inputs are unknown, only by id and unless they are protected', async () => {
     const { operator, work, run, start, advance, runs } = await withKeys(
       JSON.parse(readProjectFile('test/compat/formats/jobs-2.json')),
     );
     await run(operator.admin.setAccess('worker:*', ['call:*', 'payroll']));
     start();
-    async function readAsChild(method: typeof work.safe, id: string) {
+    async function readAsChild(method: typeof work.safe, id: string, matchBy?: 'id') {
       await run(method({ ms: 1e9 }, { id }));
       await advance(2_000);
       const parent = runs.find((each) => each.id === id)!.context;
-      return await run((await run(jobs(parent.client).service(Work).safe({}, { id: 'secret', parent }))).result());
+      return await run(
+        (await run(jobs(parent.client).service(Work).safe({}, { id: 'secret', parent, matchBy }))).result(),
+      );
     }
-    await rejects(readAsChild(work.safe, 'foreign'), /its input differs or is unknown/);
-    expect(await readAsChild(jobs(operator).service(Work).safe, 'permitted')).to.be.a('string');
+    const admin = jobs(operator).service(Work);
+    await rejects(readAsChild(admin.safe, 'unsure'), /no longer known/);
+    await rejects(readAsChild(work.safe, 'foreign', 'id'), /may be protected/);
+    expect(await readAsChild(admin.safe, 'permitted', 'id')).to.be.a('string');
+  });
+
+  it('whose input is unknown are a duplicate only for their submitter', async () => {
+    const { cluster, work, run } = await withKeys(JSON.parse(readProjectFile('test/compat/formats/jobs-1.json')));
+    expect(await run(work.safe({}, { id: 'done' }))).to.include({ isDuplicate: true });
+    await rejects(run(jobs(cluster.client('other')).service(Work).safe({}, { id: 'done' })), /no longer known/);
   });
 
   describe('in record format 3', () => {
@@ -134,12 +144,12 @@ describe('stored jobs', () => {
       expect(await run(reader.once.get('removed/1').result())).to.equal('3');
     });
 
-    it('are replaced for a corrected parent if the earlier one was removed', async () => {
+    it('that are not idempotent conflict with those of a corrected parent', async () => {
       const { work, run, start, ids } = await open();
       start();
       const corrected = await run(work.safe({ children: [{ ms: 2 }], childMethod: 'work.once' }, { id: 'removed' }));
-      await run(corrected.result());
-      expect(ids()).to.include('removed/0');
+      await rejects(run(corrected.result()), /has another input/);
+      expect(ids()).to.not.include('removed/0');
     });
 
     it('lack the protection of a parent that has only adopted them', async () => {
