@@ -2,7 +2,7 @@ import { performance as nodePerformance } from 'node:perf_hooks';
 import { blocks, type Clock, type Timer } from '../base/index.js';
 import { readSchedulerTimes } from './scheduler-times.js';
 import { WallTime } from './time/readings.js';
-import { clearTimeout, performance, realDateMs, setImmediate, setTimeout } from './time/real-timers.js';
+import { clearTimeout, hrtime, performance, realDateMs, setImmediate, setTimeout } from './time/real-timers.js';
 import { DELAY_MS_MAX, monotonicTime, SystemTimer } from './time/system-timer.js';
 
 const { nodeTiming } = nodePerformance;
@@ -17,9 +17,12 @@ export const systemClock: Clock = {
   },
   idleMs: () => nodeTiming.idleTime,
   schedulerTimes: readSchedulerTimes,
-  forHandshakes(): Pick<Clock, 'nowMs' | 'setTimer'> {
+  forHandshakes(): Pick<Clock, 'nowMs' | 'wallMs' | 'setTimer'> {
     // A test that leaves `setImmediate` real, or derives its own clock from this one, has chosen what to fake.
     return this === systemClock && globalThis.setImmediate !== setImmediate ? measuringClock : this;
+  },
+  forSuspends(): Pick<Clock, 'nowMs' | 'wallMs'> {
+    return this === systemClock ? { nowMs: () => Number(hrtime.bigint()) / 1e6, wallMs: realDateMs } : this;
   },
   setTimer(delayMs, fire, options): Timer {
     // Node.js drops the fraction, so the timer would fire before its deadline, and its owner would need a second one.
@@ -29,8 +32,9 @@ export const systemClock: Clock = {
 };
 
 /** A clock for measuring this process, which a test's fake timers do not affect. Its timers do not keep the process alive. */
-export const measuringClock: Pick<Clock, 'nowMs' | 'setTimer'> = {
+export const measuringClock: Pick<Clock, 'nowMs' | 'wallMs' | 'setTimer'> = {
   nowMs: () => performance.now(),
+  wallMs: realDateMs,
   setTimer(delayMs, fire): Timer {
     const timer = setTimeout(fire, Math.min(delayMs, DELAY_MS_MAX)).unref();
     return { cancel: () => clearTimeout(timer) };

@@ -31,7 +31,9 @@ export interface Clock {
    *
    * @internal
    */
-  forHandshakes?(): Pick<Clock, 'nowMs' | 'setTimer'>;
+  forHandshakes?(): Pick<Clock, 'nowMs' | 'wallMs' | 'setTimer'>;
+  /** The readings whose difference shows a suspend of the machine. A test's fake date must not look like one. @internal */
+  forSuspends?(): Pick<Clock, 'nowMs' | 'wallMs'>;
 }
 
 /**

@@ -1,6 +1,7 @@
 import { type Clock, LIVENESS_TIMER, type Timer } from './clock.js';
 import { DeadlineHeap } from './deadline-heap.js';
 import { StarvationMeter } from './starvation.js';
+import { SuspendAwareClock } from './suspend-aware-clock.js';
 
 /** Returns the health of the process that runs on `clock`. Everything that uses the same clock shares one event loop. */
 export function processHealth(clock: ProcessClock): ProcessHealth {
@@ -17,7 +18,7 @@ export function forgetProcessHealth(clock: ProcessClock): void {
   healths.delete(clock);
 }
 
-export type ProcessClock = Pick<Clock, 'nowMs' | 'setTimer' | 'schedulerTimes'>;
+export type ProcessClock = Pick<Clock, 'nowMs' | 'wallMs' | 'setTimer' | 'schedulerTimes' | 'forSuspends'>;
 
 /**
  * Measures whether this process is slow itself, so that it does not blame its peers. It is slow in two ways:
@@ -29,6 +30,8 @@ export type ProcessClock = Pick<Clock, 'nowMs' | 'setTimer' | 'schedulerTimes'>;
  * It sets no timer of its own, so an idle process stays idle. Pauses are detected by the timers that others set through it.
  */
 export class ProcessHealth {
+  /** Neither starvation nor a pause stops the process's clock, but a suspend of the machine does. This one continues. */
+  readonly leaseClock: SuspendAwareClock;
   private readonly clock: ProcessClock;
   private readonly meter = new StarvationMeter();
   /** When the pending timers are due. */
@@ -38,6 +41,7 @@ export class ProcessHealth {
 
   constructor(clock: ProcessClock) {
     this.clock = clock;
+    this.leaseClock = new SuspendAwareClock(clock);
   }
 
   /** From 1 to 8; see {@link StarvationMeter}. */

@@ -1,6 +1,6 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { EtcdAccounts } from '../../access/index.js';
-import { FairTable } from '../../base/index.js';
+import { FairTable, processHealth } from '../../base/index.js';
 import { RESERVED_PREFIX } from '../../metadata/index.js';
 import type { EtcdHost } from '../context.js';
 
@@ -44,7 +44,7 @@ export class Tokens {
 
   /** Returns the same object for each use of a valid token, and extends its expiry. */
   use(token: string): Login | undefined {
-    const nowMs = this.host.clock.nowMs();
+    const nowMs = processHealth(this.host.clock).leaseClock.nowMs();
     const known = this.inUse.get(token);
     const login = known !== undefined && nowMs - known.usedMs < TTL_MS ? known : this.verify(token);
     if (login === undefined || !isCurrent(login, this.host.accounts())) return undefined;
@@ -59,7 +59,7 @@ export class Tokens {
   }
 
   forgetExpired(): void {
-    const nowMs = this.host.clock.nowMs();
+    const nowMs = processHealth(this.host.clock).leaseClock.nowMs();
     for (const [token, { usedMs }] of this.inUse.entries()) if (nowMs - usedMs >= TTL_MS) this.inUse.delete(token);
   }
 

@@ -16,7 +16,7 @@ import {
 import type { Effects, RaftEvent, Restored } from '../core/effects.js';
 import { heartbeatOf } from '../core/leadership/quiescence.js';
 import { type ClusterConfig, EMPTY_CONFIG, isVoter } from '../core/membership/cluster-config.js';
-import type { RaftMessage } from '../core/message.js';
+import type { RaftMessage, ReadMode } from '../core/message.js';
 import { RaftCore } from '../core/raft-core.js';
 import type { RaftStatus } from '../core/status.js';
 import type { LogEntry, MemberId, SnapshotMeta, Term } from '../log-entry.js';
@@ -132,6 +132,13 @@ export class GroupEngine implements ApplierHost {
     return this.clock.nowMs();
   }
 
+  /** The core's clock stops during a suspend, so a lease from before one would seem valid for up to an election timeout after it. */
+  safeReadMode(mode: ReadMode): ReadMode {
+    const { leaseClock } = this.health;
+    if (mode !== 'lease' || leaseClock.suspendedMs() === 0) return mode;
+    return this.nowMs() - leaseClock.resumedMs < this.options.raft.electionTimeoutMs ? 'linearizable' : mode;
+  }
+
   get busyGroups(): number {
     return Math.min(this.parts.network.runsPerSlice ?? 1, BUSY_GROUPS_MAX);
   }
@@ -154,7 +161,9 @@ export class GroupEngine implements ApplierHost {
     // The leader's node may have started a new epoch since.
     const isOutdated = message.type === 'quietRequest' && this.liveness?.isAlive(fromNode, message.epoch) !== true;
     const nowMs = this.clock.nowMs();
-    this.core.step(from, isOutdated ? heartbeatOf(message) : message, nowMs);
+    if (message.type === 'readIndexRequest')
+      this.core.step(from, { ...message, mode: this.safeReadMode(message.mode) }, nowMs);
+    else this.core.step(from, isOutdated ? heartbeatOf(message) : message, nowMs);
     if (message.type === 'installSnapshot') this.snapshotter.received();
     if (isHeartbeatOrReply(message)) this.sendRoundReplies(nowMs);
     else this.wake();

@@ -1,5 +1,6 @@
 import type { Clock, FlotillaError, Logger, NodeId, Random, RpcError } from '../../base/index.js';
 import type { RaftEvent } from '../core/effects.js';
+import type { ReadMode } from '../core/message.js';
 import type { RaftCore } from '../core/raft-core.js';
 import type { MemberId } from '../log-entry.js';
 import type { LogStore } from '../log-store.js';
@@ -49,6 +50,8 @@ export interface GroupHost {
   readonly logger: Logger;
   readonly leadershipLog: LeadershipLog;
   nowMs(): number;
+  /** The mode in which a read that asks for `mode` is safe now. */
+  safeReadMode(mode: ReadMode): ReadMode;
   /** How many groups of this node were recently busy at the same time; at least 1. */
   readonly busyGroups: number;
   /** Schedules an engine run after the pending events of the event loop. Further calls until then have no effect. */

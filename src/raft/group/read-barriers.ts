@@ -150,7 +150,7 @@ export class ReadBarriers {
     queue.gathering = [];
     queue.inProgress += 1;
     this.host.counters.readBatches += 1;
-    const id = this.host.core.readIndex(queue.mode, nowMs);
+    const id = this.host.core.readIndex(this.host.safeReadMode(queue.mode), nowMs);
     this.unanswered.set(id, { queue, waiters, askedMs: nowMs });
     const dueMs = nowMs + this.host.options.raft.electionTimeoutMs;
     if (dueMs < this.answerDueMs) this.answerDueMs = dueMs;

@@ -22,6 +22,7 @@ export const setImmediate: (run: () => void) => void = isNodeMock(timers.setImme
   : originalOf(timers, 'setImmediate');
 export const queueMicrotask = originalOf(globalThis, 'queueMicrotask');
 export const nextTick = originalOf(process, 'nextTick');
+export const hrtime = originalOf(process, 'hrtime');
 /** Some fake timers replace the global object, and others its methods. */
 const realNow: () => number = Object.getPrototypeOf(nodePerformance).now ?? nodePerformance.now;
 export const performance = { now: realNow.bind(nodePerformance) };

@@ -36,6 +36,16 @@ describe('etcd: a token', () => {
     expect(second.use(token)).to.equal(undefined);
   });
 
+  it('expires while the director’s machine is suspended', async () => {
+    const clock = new SimulatedClock();
+    const { tokens } = director(clock);
+    const token = await tokens.issue(ANNA, 1_000);
+    expect(tokens.use(token)).to.include(ANNA);
+    const wokeMs = clock.wallMs() + 300_000;
+    clock.wallMs = () => wokeMs;
+    expect(tokens.use(token)).to.equal(undefined);
+  });
+
   it('is extended by use although another user has filled the table', async () => {
     const clock = new SimulatedClock();
     const tokens = new Tokens(director(clock).host, 4);

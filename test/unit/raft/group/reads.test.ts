@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { SimulatedClock } from '../../../../src/testing/index.js';
 import { bytes, GroupCluster, type GroupNode, reasonOf } from '../../../support/group-cluster.js';
 import type { ListMachine } from '../../../support/list-machine.js';
 
@@ -182,6 +183,31 @@ describe('raft/group: read barriers', () => {
       expect(leader.group.status().pendingReads).to.equal(0);
     }
   });
+
+  for (const at of ['the leader', 'a follower']) {
+    it(`a lease read at ${at} needs a round of heartbeats for an election timeout after a suspend`, async () => {
+      const cluster = await GroupCluster.start({ options: { raft: { electionTimeoutMs: 300 } } });
+      const leader = await cluster.leader();
+      const { group } = at === 'the leader' ? leader : cluster.others(leader)[0]!;
+      const { clock } = cluster;
+      const readMs = async (): Promise<number> => {
+        const startMs = clock.nowMs();
+        await cluster.run(group.readBarrier('lease'));
+        return clock.nowMs() - startMs;
+      };
+      await clock.advance(200);
+      const withLeaseMs = await readMs();
+      const reading = readMs();
+      // A follower's request is on its way, so that only the leader can notice the suspend.
+      if (group !== leader.group) await clock.advance(0.5);
+      clock.wallMs = () => SimulatedClock.prototype.wallMs.call(clock) + 60_000;
+      expect(await reading).to.be.above(withLeaseMs);
+      await clock.advance(250);
+      expect(await readMs()).to.be.above(withLeaseMs);
+      await clock.advance(50);
+      expect(await readMs()).to.equal(withLeaseMs);
+    });
+  }
 
   it('reads above the queue limit are rejected with OVERLOADED', async () => {
     const { cluster, leader } = await idleCluster({ readsMax: 2 });
