@@ -194,6 +194,7 @@ export class ScheduleRunner implements Attachment {
         throw thrown;
       });
       if (token === undefined) return;
+      lease.holdKey(step.store.keys.claim, token);
       if (lease.isHeld && !this.stopping.signal.aborted && !this.isUnready) await this.run(step, run, lease, token);
       else await giveBack();
     } finally {

@@ -1,17 +1,12 @@
-import { brandClass, type Clock, RpcError, type Timer } from '../../base/index.js';
-import type { RunCommand } from './requests/command-reply.js';
-
-export interface LeaseHost {
-  readonly clock: Clock;
-  readonly run: RunCommand;
-}
+import { brandClass, type ProcessHealth, processHealth, RpcError, type Timer } from '../../base/index.js';
+import { HeldKey, type LeaseHost } from './held-key.js';
 
 /**
  * A lease that is kept alive until it is revoked. The keys attached to it are deleted when it ends.
  *
  * `lost` is aborted before the lease can expire in the cluster. The client measures from the moment it sent the last
- * successful renewal, using its monotonic clock and allowing for clock drift. A suspended process detects the loss
- * late, so use a fencing token, not `lost`, to protect work that must not happen twice.
+ * successful renewal, allowing for clock drift. Time for which its machine was suspended counts. A process can be paused
+ * directly after a check, so use a fencing token, not `lost`, to protect work that must not happen twice.
  */
 export class MetadataLease implements AsyncDisposable {
   static {
@@ -28,15 +23,18 @@ export class MetadataLease implements AsyncDisposable {
   /** Called when the lease is lost or its revocation has ended. @internal */
   onEnd: (() => void) | undefined = undefined;
   private readonly host: LeaseHost;
+  private readonly clock: ProcessHealth['leaseClock'];
   private readonly loss = new AbortController();
   private safeUntilMs: number;
   private revoking: Promise<void> | undefined;
   private renewal: Timer;
   private expiry: Timer;
+  private heldKey: HeldKey | undefined;
 
-  /** @param sentAtMs clock time just before the lease was requested */
+  /** @param sentAtMs the time of `ProcessHealth.leaseClock` just before the lease was requested */
   constructor(host: LeaseHost, id: number, ttlMs: number, sentAtMs: number) {
     this.host = host;
+    this.clock = processHealth(host.clock).leaseClock;
     this.id = id;
     this.ttlMs = ttlMs;
     this.lost = this.loss.signal;
@@ -55,7 +53,7 @@ export class MetadataLease implements AsyncDisposable {
   /** How long the lease is guaranteed to exist without a renewal, in milliseconds; 0 when it is lost or revoked. */
   get remainingMs(): number {
     if (this.lost.aborted || this.revoking !== undefined) return 0;
-    return Math.max(0, this.safeUntilMs - this.host.clock.nowMs());
+    return Math.max(0, this.safeUntilMs - this.clock.nowMs());
   }
 
   /**
@@ -66,6 +64,17 @@ export class MetadataLease implements AsyncDisposable {
   revoke(): Promise<void> {
     this.revoking ??= this.revokeOnce();
     return this.revoking;
+  }
+
+  /**
+   * Makes the lease depend on its only key: `lost` is also aborted when that key is deleted or detached, and a renewal counts only if
+   * the key is still there.
+   *
+   * @internal
+   */
+  holdKey(key: string, createRevision: number): void {
+    if (!this.isHeld) return;
+    this.heldKey = new HeldKey(this.host, { key, createRevision, lease: this.id }, () => this.lose('has lost its key'));
   }
 
   /** Revokes the lease on behalf of its holder, which is first notified through `lost`. @internal */
@@ -90,11 +99,15 @@ export class MetadataLease implements AsyncDisposable {
   }
 
   private async renew(): Promise<void> {
-    const { clock } = this.host;
+    const { clock, host } = this;
     const sentAtMs = clock.nowMs();
     if (!this.isHeld) return;
     try {
-      await this.host.run({ type: 'keepAlive', lease: this.id, nowMs: 0 }, this.safeUntilMs - sentAtMs);
+      const timeoutMs = this.safeUntilMs - sentAtMs;
+      await Promise.all([
+        host.run({ type: 'keepAlive', lease: this.id, nowMs: 0 }, timeoutMs),
+        this.heldKey?.confirm(timeoutMs),
+      ]);
       if (!this.isHeld) return;
       this.safeUntilMs = sentAtMs + this.ttlMs - marginMs(this.ttlMs);
       this.expiry.cancel();
@@ -108,13 +121,11 @@ export class MetadataLease implements AsyncDisposable {
   }
 
   private armRenewal(atMs: number): Timer {
-    const { clock } = this.host;
-    return clock.setTimer(atMs - clock.nowMs(), () => void this.renew(), { unref: true });
+    return this.clock.setTimerAt(atMs, () => void this.renew());
   }
 
   private armExpiry(): Timer {
-    const { clock } = this.host;
-    return clock.setTimer(this.safeUntilMs - clock.nowMs(), () => this.lose(), { unref: true });
+    return this.clock.setTimerAt(this.safeUntilMs, () => this.lose());
   }
 
   private lose(why = 'could not be kept alive'): void {
@@ -126,6 +137,7 @@ export class MetadataLease implements AsyncDisposable {
   private stop(): void {
     this.renewal.cancel();
     this.expiry.cancel();
+    this.heldKey?.stop();
   }
 }
 

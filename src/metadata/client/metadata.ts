@@ -1,4 +1,12 @@
-import { type AbortSource, type Clock, eitherSignal, type Logger, linkSignals, type Random } from '../../base/index.js';
+import {
+  type AbortSource,
+  type Clock,
+  eitherSignal,
+  type Logger,
+  linkSignals,
+  processHealth,
+  type Random,
+} from '../../base/index.js';
 import { type CallContext, failedStream } from '../../rpc/index.js';
 import type { MetadataBackend } from '../backend.js';
 import type { KvCommand, PutOp, RangeOp } from '../protocol/command.js';
@@ -16,6 +24,7 @@ import type {
   WriteOptions,
 } from './api.js';
 import { bytesOfValue, entryOf, MetadataEntry, type MetadataValue } from './entry.js';
+import type { LeaseHost } from './held-key.js';
 import { checkedKey, type KeySelector, keyOf, keyRangeOf } from './keys.js';
 import { MetadataLease } from './lease.js';
 import { LOCK_OPTIONS, limitOf, READ_OPTIONS, WRITE_OPTIONS } from './options.js';
@@ -74,6 +83,8 @@ export class Metadata implements MetadataApi, AsyncDisposable {
   readonly heldLeases: HeldLeases;
   private readonly deps: MetadataDependencies;
   private readonly host: CommandHost;
+  /** Never bound to an RPC, because leases outlive the call that has created them. */
+  private readonly leaseHost: LeaseHost;
   /** The RPC that this view is bound to. */
   private readonly call: OuterCall | undefined;
   private closing: Promise<void> | undefined;
@@ -86,9 +97,16 @@ export class Metadata implements MetadataApi, AsyncDisposable {
     this.heldLeases = within?.store.heldLeases ?? new HeldLeases(clock);
     if (within !== undefined) {
       this.host = within.store.host;
+      this.leaseHost = within.store.leaseHost;
       return;
     }
     const run: RunCommand = (command, timeoutMs) => this.runIdempotent(command, timeoutMs);
+    this.leaseHost = {
+      clock,
+      run,
+      read: (key, timeoutMs) => this.range(key, { consistency: 'linearizable', keysOnly: true, timeoutMs }),
+      watch: (key, options) => this.watch(key, options),
+    };
     const newSessions = () => new SessionManager({ backend, clock, logger, run });
     const newQueue = () => new WriteQueue(clock, backend);
     const sessionless = { high: newQueue(), normal: newQueue(), low: newQueue() };
@@ -227,11 +245,10 @@ export class Metadata implements MetadataApi, AsyncDisposable {
    * @param ttlMs how long the keys outlive a client that has died: 100 to 604,800,000
    */
   async lease(ttlMs: number, options: WriteOptions = {}): Promise<MetadataLease> {
-    const sentAtMs = this.deps.clock.nowMs();
+    const sentAtMs = processHealth(this.deps.clock).leaseClock.nowMs();
     const checkedMs = LOCK_OPTIONS.argument('ttlMs', ttlMs);
     const { answer } = await this.write({ type: 'grantLease', ttlMs: checkedMs, nowMs: 0 }, options);
-    const run: RunCommand = (command, timeoutMs) => this.runIdempotent(command, timeoutMs);
-    return new MetadataLease({ clock: this.deps.clock, run }, answer.lease, checkedMs, sentAtMs);
+    return new MetadataLease(this.leaseHost, answer.lease, checkedMs, sentAtMs);
   }
 
   /**
@@ -264,7 +281,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
    * await work(lock.fencingToken, lock.lost);
    * ```
    *
-   * @throws RpcError `DEADLINE` after `timeoutMs`, `LOCK_LOST` when the lease ended while waiting
+   * @throws RpcError `DEADLINE` after `timeoutMs`, `LOCK_LOST` when its lease or key is lost while waiting
    */
   async lock(name: string, options: LockOptions = {}): Promise<MetadataLock> {
     const place = await this.queueUp(options, (checked) => acquire(this.queue(LOCKS, name), checked, this.deps.clock));

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import type { ClientDuplexStream } from '@grpc/grpc-js';
 import { expect } from 'chai';
 import type { Director } from '../../../src/index.js';
@@ -68,6 +69,18 @@ describe('etcd: the other services', () => {
     await client.call('Lock.Unlock', { key: first.key });
     await client.call('Lock.Unlock', { key: (await second).key });
     expect(await director.metadata.count({ prefix: 'job/' })).to.equal(0);
+  });
+
+  it('share a lock with Flotilla’s clients under the prefix of its keys, and notify them of a deleted key', async () => {
+    const own = await director.metadata.lock('ledger', { ttlMs: 600_000 });
+    const waiting = client.call<{ key: Buffer }>('Lock.Lock', { name: key('flotilla/locks/ledger') });
+    while ((await director.metadata.count({ prefix: 'flotilla/locks/' })) < 2) await new Promise(setImmediate);
+    const lost = once(own.lost, 'abort');
+    await client.call('KV.DeleteRange', { key: key(own.key) });
+    const [held] = await Promise.all([waiting, lost]);
+    expect(await director.metadata.tryLock('ledger')).to.equal(undefined);
+    await client.call('Lock.Unlock', { key: held.key });
+    await (await director.metadata.lock('ledger')).release();
   });
 
   it('elect a leader', async () => {

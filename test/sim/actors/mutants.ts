@@ -3,6 +3,7 @@ import { ActorHandle } from '../../../src/actors/actor-handle.js';
 import { DeadlockDetector } from '../../../src/actors/deadlocks.js';
 import { Shard } from '../../../src/actors/shard.js';
 import { ShardMembership } from '../../../src/actors/shard-membership.js';
+import { SuspendAwareClock } from '../../../src/base/time/suspend-aware-clock.js';
 import { Metadata, MetadataLease } from '../../../src/metadata/index.js';
 import { ServerCall } from '../../../src/rpc/server/server-call.js';
 import { type Mutant, replace, replaceGetter } from '../mutation.js';
@@ -58,6 +59,12 @@ export const MUTANTS: readonly ActorMutant[] = [
         for (const restore of restores) restore();
       };
     },
+  },
+  {
+    name: 'do not count a suspend against their lease',
+    breaks: /is not linearizable/,
+    seeds: every(5, 1),
+    install: () => replace(SuspendAwareClock.prototype, 'suspendedMs', () => 0),
   },
   {
     name: 'keep the changes of a failed call',

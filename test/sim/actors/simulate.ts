@@ -3,15 +3,15 @@ import { ABSENCE_MS_MAX } from '../../../src/client/calls/lost-workers.js';
 import type { ClusterClient } from '../../../src/client/index.js';
 import type { Worker } from '../../../src/worker/index.js';
 import { usePlainSignals } from '../whole/plain-signals.js';
-import { ActorCluster } from './actor-cluster.js';
 import { checkHistory, type JournalOperation } from './history.js';
 import { Database, Journal, journals, LEASE_MS, NextJournal, type Tail } from './journal.js';
+import { SuspendableCluster } from './suspendable-cluster.js';
 
 /**
  * Simulates actors for one seed, and throws when a guarantee is violated. The seed also chooses the store and one of:
  *
  * - `deploys`: workers only join and drain, and no call or stream may fail.
- * - `faults`: kills, pauses and partitions of workers and directors, with clocks that differ by up to 4 %. Every key is
+ * - `faults`: kills, pauses, suspends and partitions of workers and directors, with clocks that differ by up to 4 %. Every key is
  * linearizable.
  * - `clocks`: as `faults`, and workers' clocks almost stop. Reads may be stale, so only the changes are linearizable.
  *
@@ -27,7 +27,7 @@ export async function simulateActors(seed: number): Promise<Readonly<Record<stri
 }
 
 class Run {
-  private readonly cluster: ActorCluster;
+  private readonly cluster: SuspendableCluster;
   private readonly random: Prng;
   private readonly kind: (typeof KINDS)[number];
   private readonly database: Database | undefined;
@@ -44,7 +44,7 @@ class Run {
   private isOver = false;
 
   constructor(seed: number) {
-    this.cluster = new ActorCluster(`actors ${seed}`);
+    this.cluster = new SuspendableCluster(`actors ${seed}`);
     this.random = new Prng(`use of actors ${seed}`);
     this.kind = KINDS[seed % KINDS.length] as Run['kind'];
     this.database = seed % 2 === 0 ? new Database(this.cluster.clock, this.random) : undefined;
@@ -196,16 +196,38 @@ class Run {
 
   private async disturb(node: object, isDirector: boolean): Promise<void> {
     const { cluster, random } = this;
-    if (this.kind === 'clocks' && !isDirector) cluster.process(node).setClockRate(0.01);
+    const restoreDate = this.kind === 'clocks' && !isDirector ? this.stopClocks(node) : undefined;
     let end = (): void => cluster.resume(node);
-    if (random.chance(0.4)) cluster.pause(node);
+    const isSuspended = this.kind === 'faults' && this.counts.faults % 3 === 0;
+    if (isSuspended) end = await this.suspend(node);
+    else if (random.chance(0.4)) cluster.pause(node);
     else {
       const others = random.chance(0.6) ? cluster.nodes : [...cluster.nodes, ...this.workers, ...this.clients.slice(1)];
       end = cluster.isolate(node, others);
     }
     await cluster.sleep(random.int(3 * LEASE_MS));
     end();
+    restoreDate?.();
     this.drift(node);
+  }
+
+  /** Returns a function that sets the wall clock right again. While it runs, it reveals a slow monotonic clock. */
+  private stopClocks(node: object): () => void {
+    const process = this.cluster.process(node);
+    const wallMs = process.wallMs();
+    process.setClockRate(0.01);
+    process.wallMs = () => wallMs;
+    return () => Reflect.deleteProperty(process, 'wallMs');
+  }
+
+  /** Resolves when the node has woken up. It reaches no director until the returned function is called. */
+  private async suspend(node: object): Promise<() => void> {
+    const { cluster, random } = this;
+    const reconnect = cluster.isolate(node, cluster.nodes);
+    cluster.suspend(node);
+    await cluster.sleep(random.int(3 * LEASE_MS));
+    cluster.resume(node);
+    return reconnect;
   }
 }
 

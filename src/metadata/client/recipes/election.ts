@@ -123,10 +123,7 @@ export class MetadataLeadership implements AsyncDisposable {
 
   /** Larger than that of every earlier leader; see `MetadataLock.fencingToken`. */
   readonly fencingToken: number;
-  /**
-   * Aborted with an `RpcError` `LOCK_LOST` before anyone else can be elected, including on drain, but not by
-   * {@link resign}.
-   */
+  /** Aborted with an `RpcError` `LOCK_LOST` when the leadership is lost, but not by {@link resign}; see `MetadataLock.lost`. */
   readonly lost: AbortSignal;
   /**
    * The leader's key in the store. During the leadership its `createRevision` equals `fencingToken`: compare the two to
@@ -146,10 +143,7 @@ export class MetadataLeadership implements AsyncDisposable {
     this.lost = lostSignal(place, this.what);
   }
 
-  /**
-   * Whether this process is guaranteed to be the leader. Computed from the clock, so it is correct even if timers fire
-   * late.
-   */
+  /** Whether this process is the leader; see `MetadataLock.isHeld`. */
   get isHeld(): boolean {
     return this.place.lease.isHeld;
   }
@@ -158,7 +152,10 @@ export class MetadataLeadership implements AsyncDisposable {
   async proclaim(value: MetadataValue): Promise<void> {
     const { key, revision, lease } = this.place;
     const { succeeded } = await this.metadata.txn({
-      if: [{ key, createRevision: revision }],
+      if: [
+        { key, createRevision: revision },
+        { key, lease: lease.id },
+      ],
       do: [{ put: key, value, lease }],
     });
     if (!succeeded) throw leaseLost(this.what);

@@ -2,6 +2,7 @@ import { operationErrorFrom, RpcError } from '../../../base/index.js';
 import { withRequiredPermissions } from '../../../rpc/index.js';
 import type { MetadataApi } from '../api.js';
 import type { MetadataEntry, MetadataValue } from '../entry.js';
+import { isClaimed } from '../held-key.js';
 import type { MetadataLease } from '../lease.js';
 
 export interface QueuePlace {
@@ -36,6 +37,7 @@ export class LockQueue {
       this.metadata.heldLeases?.add(lease);
       const key = `${this.prefix}${lease.id.toString(16).padStart(LEASE_DIGITS, '0')}`;
       const { revision } = await this.metadata.put(key, value, { lease, signal, priority: 'high' });
+      lease.holdKey(key, revision);
       return { lease, key, revision };
     } catch (error) {
       void lease.revoke().catch(() => undefined);
@@ -60,7 +62,7 @@ export class LockQueue {
   /**
    * Resolves when the entry reaches the head of the queue.
    *
-   * @throws RpcError `LOCK_LOST` when its lease ends while waiting; the signal's reason when that is aborted
+   * @throws RpcError `LOCK_LOST` when its lease or key is lost while waiting; the signal's reason when that is aborted
    */
   async waitUntilFirst(place: QueuePlace, signal: AbortSignal): Promise<void> {
     const either = AbortSignal.any([signal, place.lease.lost]);
@@ -77,12 +79,13 @@ export class LockQueue {
 
   /** The predecessor of this entry; `undefined` at the head of the queue. */
   async predecessorOf(
-    { key, revision: own }: QueuePlace,
+    { key, revision: own, lease }: QueuePlace,
     signal: AbortSignal,
   ): Promise<{ readonly key: string; readonly revision: number } | undefined> {
     const { entries, revision } = await this.entries(signal);
     const at = entries.findIndex((entry) => entry.key === key);
-    if (at < 0 || entries[at]?.createRevision !== own) throw leaseLost(this.prefix);
+    if (!lease.isHeld || !isClaimed(entries[at], { key, createRevision: own, lease: lease.id }))
+      throw leaseLost(this.prefix);
     const before = entries[at - 1];
     return before === undefined ? undefined : { key: before.key, revision };
   }
@@ -115,7 +118,7 @@ export class LockQueue {
 }
 
 export function leaseLost(what: string): RpcError {
-  return RpcError.of('LOCK_LOST', `the lease of ${what} has ended`);
+  return RpcError.of('LOCK_LOST', `${what} has lost its lease or its key`);
 }
 
 const JOIN_PERMISSIONS = ['read', 'write', 'watch'];

@@ -26,13 +26,14 @@ export class MetadataLock implements AsyncDisposable {
   readonly name: string;
   /**
    * Larger than that of every earlier holder. Send it with each request to the protected resource, which must reject
-   * tokens smaller than the largest it has seen. This also guards against a holder that was suspended and has not yet
+   * tokens smaller than the largest it has seen. This also guards against a holder that was paused and has not yet
    * detected the loss of the lock.
    */
   readonly fencingToken: number;
   /**
-   * Aborted with an `RpcError` `LOCK_LOST` before anyone else can acquire the lock, including on drain, but not by
-   * {@link release}.
+   * Aborted with an `RpcError` `LOCK_LOST` when the lock is lost, but not by {@link release}. If its lease cannot be renewed or the node
+   * drains, that happens before anyone else can acquire the lock. If someone removes its key, it happens just afterwards: normally
+   * within a round trip, and at the latest after `ttlMs`.
    */
   readonly lost: AbortSignal;
   /**
@@ -50,7 +51,7 @@ export class MetadataLock implements AsyncDisposable {
     this.lost = lostSignal(place, `lock ${JSON.stringify(name)}`);
   }
 
-  /** Whether the lock is guaranteed to be held. Computed from the clock, so it is correct even if timers fire late. */
+  /** Whether the lock is held, under the conditions of {@link lost}. Computed from the clock, so timers that fire late do not matter. */
   get isHeld(): boolean {
     return this.place.lease.isHeld;
   }

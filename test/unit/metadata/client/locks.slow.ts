@@ -119,8 +119,8 @@ describe('metadata locks', () => {
       };
     }
     await cluster.clock.advance(15_000);
-    expect(reads).to.equal(0);
-    // These are the renewals of the two leases.
+    // These are the renewals of the two leases, each with a read of its key.
+    expect(reads).to.be.at.most(10);
     expect(cluster.raft.log.length - before).to.be.at.most(12);
     await cluster.run(lock.release());
     const next = await cluster.run(waiting);
