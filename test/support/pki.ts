@@ -44,6 +44,7 @@ export interface NodeTemplate {
   readonly by: Authority;
   readonly key?: KeyObject;
   readonly uri?: string;
+  readonly otherUris?: readonly string[];
   readonly dnsName?: string;
   readonly usages?: readonly ('serverAuth' | 'clientAuth')[];
   /** Adds a critical extension with this object identifier. */
@@ -60,6 +61,7 @@ export async function issue(template: NodeTemplate): Promise<{ readonly cert: st
     [
       new x509.SubjectAlternativeNameExtension([
         { type: 'url', value: template.uri ?? `flotilla://${role}/${id}` },
+        ...(template.otherUris ?? []).map((value) => ({ type: 'url' as const, value })),
         { type: 'dns', value: template.dnsName ?? `${role}.flotilla.internal` },
       ]),
       new x509.ExtendedKeyUsageExtension(usages.map((usage) => x509.ExtendedKeyUsage[usage])),

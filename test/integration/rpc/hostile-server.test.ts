@@ -72,7 +72,7 @@ onBothTransports('a client', (world) => {
   let servers: RawServer[];
   let client: ServiceClient<typeof Target.methods, CallOptions>;
 
-  function setUp(change: (server: RawServer) => void = () => {}) {
+  function setUp(change: (server: RawServer) => void = () => {}, target = world().target) {
     servers = [];
     world().serverEndpoint.listen((connection) => {
       const server = new RawServer(connection);
@@ -80,7 +80,7 @@ onBothTransports('a client', (world) => {
       servers.push(server);
       return server;
     });
-    const channel = world().channel({ retry: { attemptsMax: 1 }, timeoutMs: 2_000 });
+    const channel = world().channel({ target, retry: { attemptsMax: 1 }, timeoutMs: 2_000 });
     client = serviceClient(Target, channel);
     return channel;
   }
@@ -96,6 +96,15 @@ onBothTransports('a client', (world) => {
     await world().until('the close', () => (servers[0]?.closes.length ?? 0) > 0);
     expect(servers[0]?.closes[0]).to.include({ by: 'peer', code });
   }
+
+  it("checks the hello's id against the certificate even if any worker will do", async () => {
+    const greetAsOther = (server: RawServer): void => {
+      server.greet = (control) => write(control.stream, ack({ id: 'w2' }));
+    };
+    const channel = setUp(greetAsOther, { address: world().target.address, role: 'worker' });
+    channel.connect();
+    await closedWith(CLOSE_CODES.UNAUTHENTICATED);
+  });
 
   it('closes a connection whose hello is malformed or does not match the certificate', async () => {
     for (const [fields, code] of [

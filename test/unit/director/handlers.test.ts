@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { RpcError, type RpcReason, silentLogger } from '../../../src/base/index.js';
+import { type NodeRole, RpcError, type RpcReason, silentLogger } from '../../../src/base/index.js';
 import type { ClusterRuntime } from '../../../src/director/cluster-runtime.js';
 import { implementDirector } from '../../../src/director/handlers.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
@@ -79,5 +79,39 @@ describe('director: a request to add a director', () => {
     failures.claim = ['MEMBER_CLAIMED'];
     expect([await ask('add'), steps]).to.deep.equal(['MEMBER_CLAIMED', []]);
     expect(clock.nowMs()).to.equal(0);
+  });
+});
+
+describe('director: the callers of its service', () => {
+  /** The methods that accept a caller who names the director `d2`, and is no administrator. */
+  async function acceptedFor(role: NodeRole, id: string): Promise<string[]> {
+    const demandAdministrator = () => {
+      throw RpcError.of('FORBIDDEN', 'no administrator');
+    };
+    const { handlers } = implementDirector({
+      introduction: () => ({}) as never,
+      others: () => [],
+      cluster: () => ({ access: { demandAdministrator }, admission: { admit: () => ({}) } }) as never,
+      clock: new SimulatedClock(),
+      logger: silentLogger,
+    });
+    const accepted: string[] = [];
+    for (const [method, handler] of Object.entries(handlers)) {
+      try {
+        await handler!({ node: 'd2' }, { peer: { role, id } } as never);
+        accepted.push(method);
+      } catch (error) {
+        expect(error, method).to.have.property('reason', 'FORBIDDEN');
+      }
+    }
+    return accepted;
+  }
+
+  it('may join only as the director in their certificate, and must be administrators for all else', async () => {
+    expect(await acceptedFor('director', 'd2')).to.deep.equal(['introduce', 'admit']);
+    expect(await acceptedFor('director', 'd')).to.deep.equal([]);
+    expect(await acceptedFor('director', 'd3')).to.deep.equal([]);
+    expect(await acceptedFor('worker', 'd2')).to.deep.equal([]);
+    expect(await acceptedFor('client', 'd2')).to.deep.equal([]);
   });
 });

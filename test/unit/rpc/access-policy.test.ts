@@ -14,6 +14,12 @@ describe('rpc/server: the permissions of a caller', () => {
     expect(asked).to.have.length(2);
   });
 
+  it('are all denied while the rules are unknown', () => {
+    const peer = new CallingPeer(testIdentity('client', 'c1'), { version: 0, may: () => undefined });
+    expect(peer.may('administer')).to.equal(false);
+    expect(() => peer.demand('administer')).to.throw('client c1 has no right "administer"');
+  });
+
   it('are not cached for long ones, with which a peer could exhaust memory', () => {
     let asked = 0;
     const may = (): boolean => {

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { AccessControl } from '../../../../src/access/index.js';
-import { encodeByteList, nodeId, Prng, type RpcError } from '../../../../src/base/index.js';
+import { encodeByteList, NODE_ROLES, nodeId, Prng, type RpcError } from '../../../../src/base/index.js';
 import type { KvCommand } from '../../../../src/metadata/index.js';
 import type { SessionStamp } from '../../../../src/metadata/protocol/command.js';
 import { encodeRequest } from '../../../../src/metadata/protocol/command-codec.js';
@@ -187,6 +187,12 @@ describe('metadata: leases without an owner, such as those of etcd clients', () 
 });
 
 describe('metadata/protocol: lease ids', () => {
+  it('have different owners for each role and id', () => {
+    const ids = ['ab', 'ba', 'aB', 'ab-1', `${'a'.repeat(63)}1`, `${'a'.repeat(63)}2`];
+    const owners = NODE_ROLES.flatMap((role) => ids.map((id) => leaseOwner({ role, id: nodeId(id) })));
+    expect(new Set(owners).size).to.equal(owners.length);
+  });
+
   it('encode their owner, stay integers, and have a successor with the same owner', () => {
     const random = new Prng('lease ids');
     const owners = ['a', 'b', 'thumbs'].map((id) => leaseOwner({ role: 'client', id: nodeId(id) }));
