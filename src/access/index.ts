@@ -32,4 +32,3 @@ export {
   type DeniedCertificate,
   type KeyLimitUse,
 } from './service.js';
-export { withoutWrites } from './without-writes.js';

@@ -1,4 +1,12 @@
-import { type KeyAccess, type KeyInterval, parseRangePermission, rangePermission } from '../base/index.js';
+import {
+  isWithin,
+  type KeyAccess,
+  type KeyInterval,
+  OWN_PREFIX,
+  parseRangePermission,
+  QUEUE_PREFIXES,
+  rangePermission,
+} from '../base/index.js';
 
 /**
  * Whether the permissions together cover all keys that `wanted` names. It handles the cases that a string comparison cannot:
@@ -25,8 +33,27 @@ export function keyPermission(kind: KeyAccess, { from, to }: KeyInterval): strin
   return rangePermission(kind, { from, to });
 }
 
+/** Whether a permission is for Flotilla's own keys only, other than those of locks and elections, which all clients use. */
+export function isForGuardedKeys(permission: string): boolean {
+  const keys = keysOfPermission(permission);
+  return keys !== undefined && isWithin(OWN_PREFIX, keys) && !QUEUE_PREFIXES.some((prefix) => isWithin(prefix, keys));
+}
+
+/** The permissions that name Flotilla's own keys, by covering no others. */
+export function namingOwnKeys(granted: readonly string[]): readonly string[] {
+  let naming = namingByPermissions.get(granted);
+  if (naming === undefined) {
+    naming = granted.filter((permission) => {
+      const keys = keysOfPermission(permission);
+      return keys !== undefined && isWithin(OWN_PREFIX, keys);
+    });
+    namingByPermissions.set(granted, naming);
+  }
+  return naming;
+}
+
 /** The keys that a permission names; `undefined` if it is not one for keys. */
-export function keysOfPermission(permission: string): (KeyInterval & { readonly kind: KeyAccess }) | undefined {
+function keysOfPermission(permission: string): (KeyInterval & { readonly kind: KeyAccess }) | undefined {
   return parseRangePermission(permission) ?? keysOf(permission);
 }
 
@@ -79,3 +106,4 @@ function prefixEnd(prefix: string): string | undefined {
 }
 
 const byPermissions = new WeakMap<readonly string[], GrantedKeys>();
+const namingByPermissions = new WeakMap<readonly string[], readonly string[]>();

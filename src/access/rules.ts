@@ -1,5 +1,5 @@
-import { type NodeRole, parseRangePermission } from '../base/index.js';
-import { coverKeys } from './key-ranges.js';
+import { type NodeRole, OWN_PREFIX, parseRangePermission } from '../base/index.js';
+import { coverKeys, isForGuardedKeys, namingOwnKeys } from './key-ranges.js';
 import { withEncodedNames } from './lock-names.js';
 
 /** The permissions of a set of certificates. */
@@ -55,7 +55,8 @@ export class AccessRules {
     if (holder.role === 'director') return true;
     const rule = this.ruleFor(holder);
     if (rule === undefined) return false;
-    const rights = withEncodedNames(rule.rights);
+    const all = withEncodedNames(rule.rights);
+    const rights = isForGuardedKeys(permission) && !this.isTrusted(holder) ? namingOwnKeys(all) : all;
     // Compared as a string, a range could be covered by a custom permission such as `read-*`.
     const isRange = parseRangePermission(permission) !== undefined;
     return (!isRange && rights.some((granted) => covers(granted, permission))) || coverKeys(rights, permission);
@@ -66,11 +67,18 @@ export class AccessRules {
     const rightsOf = (each: Holder): readonly string[] =>
       each.role === 'director' ? ['*'] : (this.ruleFor(each)?.rights ?? []);
     const rights = rightsOf(holder);
-    return rightsOf(other).every((wanted) =>
-      parseRangePermission(wanted) === undefined
+    // The wildcards of a trusted holder also cover Flotilla's own keys.
+    const own = ['read', 'write', 'watch'].map((kind) => `${kind}:${OWN_PREFIX}*`);
+    return [...rightsOf(other), ...own.filter((wanted) => this.may(other, wanted))].every((wanted) =>
+      parseRangePermission(wanted) === undefined && !isForGuardedKeys(wanted)
         ? rights.some((granted) => covers(granted, wanted))
         : this.may(holder, wanted),
     );
+  }
+
+  /** Whether wider permissions cover Flotilla's own keys: workers keep them, and administrators can grant themselves anything. */
+  private isTrusted(holder: Holder): boolean {
+    return holder.role === 'worker' || this.may(holder, ADMINISTER);
   }
 }
 

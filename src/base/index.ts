@@ -113,6 +113,7 @@ export { Listeners } from './listeners.js';
 export { type Logger, silentLogger } from './logger.js';
 export { nearest } from './nearest.js';
 export { OPTION, OptionReader, type OptionRule, oneOf, rejectUnknownOptions } from './option-reader.js';
+export { isWithin, OWN_PREFIX, QUEUE_PREFIXES, reachedParts, skipsOwnKeys, touches } from './own-keys.js';
 export { Prng } from './prng.js';
 export { Quota } from './quota.js';
 export { type Random, sample } from './random.js';

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { displacedBy, FlotillaError, messageOf, RpcError, type Timer } from '../base/index.js';
+import { displacedBy, FlotillaError, messageOf, QUEUE_PREFIXES, RpcError, type Timer } from '../base/index.js';
 import { certificateOf, type HttpPages, remoteOf } from '../observability/index.js';
 import { authorizeAction, parseAction } from './action-requests.js';
 import { buildHistory } from './build-history.js';
@@ -219,7 +219,11 @@ export class Dashboard implements HttpPages {
     return {
       isAccepted: () => certificate === undefined || this.source.accepts(certificate),
       mayRead: (key) => access !== 'none' && has('read', key),
-      mayWrite: (key) => access === 'write' && has('write', key),
+      mayWrite: (key) => {
+        // The page holds no locks, so every entry of a queue belongs to someone else.
+        const isQueued = QUEUE_PREFIXES.some((prefix) => key.startsWith(prefix));
+        return access === 'write' && has('write', key) && (!isQueued || has('administer', ''));
+      },
     };
   }
 }

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
 import { LIMITS, RpcError } from '../base/index.js';
-import type { Metadata, MetadataEntry } from '../metadata/index.js';
+import { type Metadata, type MetadataEntry, RESERVED_PREFIX } from '../metadata/index.js';
 import type { KeysPage, KeyView } from './snapshot.js';
 
 /** The key permissions of a request's sender. */
@@ -12,8 +12,7 @@ export interface KeyReader {
 
 /**
  * Reads a page of keys that begin with `prefix`, after the key `after`. The director reads its local replica, so this
- * also works without a leader. Keys that the reader may not see are omitted, and without a prefix also those under
- * `flotilla/`, which would bury the application's keys.
+ * also works without a leader. Keys that the reader may not see are omitted.
  *
  * @throws RpcError `FORBIDDEN` when the reader may see no keys at all
  */
@@ -23,24 +22,23 @@ export async function listKeys(metadata: Metadata, reader: KeyReader, query: URL
   const after = query.get('after');
   // The range ends after the last possible key with this prefix.
   const to = prefix === '' ? undefined : `${prefix}\u{10FFFF}`;
-  let from = after === null ? prefix || FIRST_KEY : `${after}\u0000`;
-  const isHidden = (key: string): boolean => prefix === '' && key.startsWith('flotilla/');
+  let from = after === null ? prefix : `${after}\u0000`;
   const keys: MetadataEntry[] = [];
   for (let page = 1; ; page += 1) {
     const options = { consistency: 'eventual', limit: PAGE_KEYS, timeoutMs: TIMEOUT_MS } as const;
     const { items, more, revision } = await metadata.range({ from, to }, options);
-    keys.push(...items.filter(({ key }) => !isReserved(key) && !isHidden(key) && reader.mayRead(key)));
+    keys.push(...items.filter(({ key }) => reader.mayRead(key)));
     const last = items.at(-1);
-    if (!more || last === undefined || (keys.length > 0 && !isHidden(last.key)) || page === PAGES_MAX) {
+    if (!more || last === undefined || keys.length > 0 || page === PAGES_MAX) {
       return { revision, more: more && keys.length > 0, keys: keys.map((entry) => keyView(entry, PREVIEW_BYTES)) };
     }
-    from = isHidden(last.key) ? 'flotilla0' : `${last.key}\u0000`;
+    from = `${last.key}\u0000`;
   }
 }
 
 /** Reads one key with its value. @throws RpcError `FORBIDDEN` */
 export async function readKey(metadata: Metadata, reader: KeyReader, key: string): Promise<KeyView | undefined> {
-  if (isReserved(key) || !reader.mayRead(key)) {
+  if (key.startsWith(RESERVED_PREFIX) || !reader.mayRead(key)) {
     throw forbidden(`read:${key}`, `no permission to read ${JSON.stringify(key)}`);
   }
   const entry = await metadata.get(key, { consistency: 'eventual', timeoutMs: TIMEOUT_MS });
@@ -58,7 +56,7 @@ export async function changeKey(
   request: IncomingMessage,
   key: string,
 ): Promise<void> {
-  if (isReserved(key) || !reader.mayWrite(key)) {
+  if (key.startsWith(RESERVED_PREFIX) || !reader.mayWrite(key)) {
     throw forbidden(`write:${key}`, `no permission to change ${JSON.stringify(key)}: see --http-metadata`);
   }
   if (request.method === 'DELETE') await metadata.delete(key, { timeoutMs: TIMEOUT_MS });
@@ -98,12 +96,6 @@ async function bodyOf(request: IncomingMessage): Promise<Uint8Array> {
   return Buffer.concat(chunks);
 }
 
-/** The cluster's internal records, including its secret keys. No one may see them. */
-function isReserved(key: string): boolean {
-  return key.startsWith('\u0000');
-}
-
-const FIRST_KEY = '\u0001';
 const PAGE_KEYS = 100;
 /** The maximum number of pages that one request scans for a key that its sender may see. */
 const PAGES_MAX = 20;

@@ -125,7 +125,7 @@ export class EtcdContext {
       if (this.mayHaveMissedChanges) await this.barrier(timeoutMs);
       if (this.alarms.isAnyActive) await this.alarms.check(command, timeoutMs);
       const admitted = guard.admitCommand(command, user);
-      const request = encodeRequest({ command, origin: 'user', session: undefined });
+      const request = encodeRequest({ command: admitted.split ?? command, origin: 'user', session: undefined });
       const bytes = await new Promise<Uint8Array>((resolve, reject) =>
         store.submitAdmitted({ request, ...admitted }, this.readerOf(call), { timeoutMs }, { resolve, reject }),
       );

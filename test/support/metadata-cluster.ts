@@ -172,6 +172,7 @@ export class MetadataCluster {
       },
       countKeys: (range: KeyRange, max: number, revision: number) => store.machine.countKeys(range, max, revision),
       leaseKeyCount: (lease: number) => store.machine.leaseKeyCount(lease),
+      leaseHasOwnKeys: (lease: number) => store.machine.leaseHasOwnKeys(lease),
       range: (op: RangeOp) => store.machine.range(op),
       read: (command: ReadCommand) => store.machine.read(command),
       isBelowLeaseQuota: (owner: number | undefined) => store.machine.isBelowLeaseQuota(owner),

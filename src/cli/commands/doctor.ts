@@ -1,7 +1,6 @@
 import { open, readFile, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import { type AccessRules, ADMINISTER, covers, ETCD_USERS, withoutWrites } from '../../access/index.js';
 import {
   type AnsweringDirector,
   type ClusterMember,
@@ -43,7 +42,7 @@ export function addDoctor(program: Command, finish: Finish): void {
   const command = program
     .command('doctor')
     .description(
-      'Check this machine and the cluster: directors, links in each traffic class and their datagram size, certificates, access rules, clocks, versions, QUIC engines and the TCP fallback, disk, socket buffers, open files. Suggests a fix for each problem.',
+      'Check this machine and the cluster: directors, links in each traffic class and their datagram size, certificates, clocks, versions, QUIC engines and the TCP fallback, disk, socket buffers, open files. Suggests a fix for each problem.',
     )
     .option('--data <DIR>', 'also measure the disk of this data directory (default: no disk)');
   addConnect(command).action((flags: DoctorFlags) => finish(runDoctor(flags)));
@@ -69,17 +68,13 @@ async function clusterFindings(flags: DoctorFlags): Promise<Finding[]> {
       const { survey, wallMs, members, queried, reports } = await surveyCluster(directors, timeoutMs, {
         all: flags.json,
       });
-      const [links, access] = await Promise.all([
-        checkLinks(directors, survey.answering, queried, queried.length < members.length),
-        checkAccess(directors, survey.answering),
-      ]);
+      const links = await checkLinks(directors, survey.answering, queried, queried.length < members.length);
       const problems = problemsOf(survey, members, wallMs, reports);
       return [
         ...sampleSize(queried, members),
         ...problemFindings(flags.json ? problems : summarizeProblems(problems)),
         ...warningsOf(survey, wallMs, reports).map(({ what, todo }) => warning('cluster', what, todo)),
         ...checkCluster(survey, members, wallMs, reports),
-        ...access,
         ...links,
       ];
     });
@@ -266,15 +261,6 @@ function segmentation({ answering }: Survey): Finding[] {
   });
 }
 
-async function checkAccess(client: DirectorClient, [director]: readonly AnsweringDirector[]): Promise<Finding[]> {
-  if (director === undefined) return [];
-  try {
-    return checkRules(await client.admin(director.address).accessRules({ timeoutMs: REACH_MS }));
-  } catch (error) {
-    return [unknown('access rules', error)];
-  }
-}
-
 /** A check whose request has failed. */
 function unknown(check: string, error: unknown): Finding {
   const isLate = error instanceof RpcError && isSilence(error);
@@ -282,25 +268,6 @@ function unknown(check: string, error: unknown): Finding {
     ? 'the director did not answer in time; check the load on its machine'
     : 'use an operator certificate (--as)';
   return warning(check, `unknown: ${messageOf(error)}`, advice);
-}
-
-/**
- * Reports the rules that let clients change the state and the claims of actors and schedules as a side effect, as the
- * default does. Named administrators could undo any restriction, and the rules of etcd users may come from their roles.
- */
-export function checkRules({ all }: AccessRules): Finding[] {
-  const check = 'access rules';
-  const prefixes = WORKER_PREFIXES.join(' and ');
-  const open = all.flatMap(({ who, rights }) => {
-    const isAdministrator = who !== 'client:*' && rights.some((right) => covers(right, ADMINISTER));
-    if (!who.startsWith('client:') || who.startsWith(ETCD_USERS) || isAdministrator) return [];
-    const closed = withoutWrites(rights, WORKER_PREFIXES);
-    if (closed === undefined) return [];
-    const found = `${who === 'client:*' ? 'every client' : who} may write ${prefixes}, claims included`;
-    const command = `flotilla access set ${[who, ...closed].map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(' ')}`;
-    return [warning(check, found, `unless these clients write there or compact the history, run \`${command}\``)];
-  });
-  return open.length > 0 ? open : [ok(check, `no general rule lets clients write ${prefixes}`)];
 }
 
 /** Pings all nodes in each traffic class, from this machine and from every director. */
@@ -359,8 +326,6 @@ function datagramSizes(from: string, reaches: readonly Reach[]): Finding[] {
   );
 }
 
-/** Only workers need to write these keys. */
-const WORKER_PREFIXES = ['flotilla/actors/', 'flotilla/schedules/'];
 const BUFFER_BYTES = 4_194_304;
 const FILES = 65_536;
 const WRITES = 200;

@@ -5,6 +5,8 @@ import {
   LIST_LENGTH_BYTES,
   listItemEnd,
   type RpcError,
+  reachedParts,
+  skipsOwnKeys,
 } from '../../base/index.js';
 import type { LogIndex, StateMachine } from '../../raft/index.js';
 import {
@@ -39,6 +41,7 @@ import {
 import { PutReader } from './put-reader.js';
 import type { StoredReply } from './reply-window.js';
 import { type Checksum, decodeSnapshot, encodeSnapshot, hashState } from './snapshot-codec.js';
+import { joinAnswer, joinRanges, splitRanges } from './split-ranges.js';
 import { KvState, USER_BYTES_MAX } from './state.js';
 import { runSteps, type Steps } from './versions/steps.js';
 import { type KvWatch, type KvWatchOptions, WatchHub } from './watch.js';
@@ -208,7 +211,7 @@ export class KvMachine implements StateMachine {
   range(op: RangeOp, origin: KvRequest['origin'] = 'user', countedMax?: number): RangeReply {
     return withRpcErrors(() => {
       checkRequest({ command: op, origin, session: undefined });
-      return readRange(this.state, op, origin === 'user', countedMax);
+      return origin === 'user' ? this.userRange(op, countedMax) : readRange(this.state, op, false, countedMax);
     });
   }
 
@@ -236,7 +239,8 @@ export class KvMachine implements StateMachine {
   read(command: ReadCommand): KvAnswer {
     return withRpcErrors(() => {
       checkRequest({ command, origin: 'user', session: undefined }, limitsAt(this.clusterLevel));
-      return read(this.state, command);
+      const split = splitRanges(command) as ReadCommand | undefined;
+      return split === undefined ? read(this.state, command) : joinAnswer(command, read(this.state, split));
     });
   }
 
@@ -247,11 +251,17 @@ export class KvMachine implements StateMachine {
     revision: number,
     skippedMax?: number,
   ): { readonly found: number; readonly skipped: number } {
-    return this.state.store.count(withoutReserved(range), max + 1, revision, skippedMax);
+    return reachedParts(withoutReserved(range))
+      .map((part) => this.state.store.count(part, max + 1, revision, skippedMax))
+      .reduce((a, b) => ({ ...b, found: a.found + b.found, skipped: a.skipped + b.skipped }));
   }
 
   leaseKeyCount(lease: number): number {
     return this.state.leases.keyCount(lease);
+  }
+
+  leaseHasOwnKeys(lease: number): boolean {
+    return this.state.leases.hasOwnKeys(lease);
   }
 
   /** Whether a user is below the lease quota; see `LeaseTable`. */
@@ -267,7 +277,7 @@ export class KvMachine implements StateMachine {
       if (decoded.command.type !== 'range')
         throw new CommandRejection('KV_INVALID', 'only ranges can be read without a log entry');
       checkRequest({ ...decoded, origin: 'user' });
-      answer = readRange(this.state, decoded.command, true, LIMITS.kvCountedKeysMax);
+      answer = this.userRange(decoded.command, LIMITS.kvCountedKeysMax);
     } catch (error) {
       answer = rejectionOf(error);
     }
@@ -280,8 +290,9 @@ export class KvMachine implements StateMachine {
    * @param wake called when there are new events, while an entry is being applied: it must not throw or apply commands
    */
   watch(options: KvWatchOptions, wake: () => void, origin: KvRequest['origin'] = 'user'): KvWatch {
-    const range = origin === 'user' ? withoutReserved(options.range) : options.range;
-    return this.hub.add({ ...options, range }, wake);
+    if (origin === 'cluster') return this.hub.add(options, wake);
+    const range = withoutReserved(options.range);
+    return this.hub.add({ ...options, range, skipsOwnKeys: skipsOwnKeys(range) }, wake);
   }
 
   mayUseReserve(command: Uint8Array): boolean {
@@ -319,6 +330,12 @@ export class KvMachine implements StateMachine {
   /** A hash that is equal on members that have applied the same entries. Computing it reads the whole state. */
   stateHash(): string {
     return hashState(this.state);
+  }
+
+  private userRange(op: RangeOp, countedMax: number | undefined): RangeReply {
+    const [first, second] = reachedParts(op.range);
+    const readPart = (range: KeyRange): RangeReply => readRange(this.state, { ...op, range }, true, countedMax);
+    return second === undefined ? readPart(first) : joinRanges(op, readPart(first), () => readPart(second));
   }
 
   private addReply(reply: StoredReply): void {

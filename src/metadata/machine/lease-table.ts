@@ -1,4 +1,4 @@
-import { LIMITS } from '../../base/index.js';
+import { LIMITS, OWN_PREFIX } from '../../base/index.js';
 import { isOwnedLease, type LeaseOwner, nextLeaseId, ownerOfLease } from '../protocol/lease-id.js';
 import { CommandRejection } from '../protocol/rejection.js';
 import { IdCache } from './id-cache.js';
@@ -166,6 +166,11 @@ export class LeaseTable {
 
   keyCount(id: number): number {
     return this.attached.get(id)?.size ?? 0;
+  }
+
+  hasOwnKeys(id: number): boolean {
+    const [first] = this.attached.get(id)?.entries(OWN_PREFIX) ?? [];
+    return first?.[0].startsWith(OWN_PREFIX) === true;
   }
 
   /** In key order. */

@@ -1,3 +1,4 @@
+import { OWN_PREFIX } from '../../base/index.js';
 import { contains, isSingleKey, type KeyRange } from '../protocol/key-value.js';
 import type { WatchEvent } from '../protocol/watch-event.js';
 import { NO_ROW } from './versions/row-pages.js';
@@ -15,6 +16,8 @@ export interface KvWatchOptions {
   readonly withCompacted?: boolean;
   /** Lets an answer end within a large revision, so that no poll takes long. Default false. */
   readonly splitsRevisions?: boolean;
+  /** Omits the events of Flotilla's own keys. Default false. */
+  readonly skipsOwnKeys?: boolean;
 }
 
 export type WatchAnswer =
@@ -44,6 +47,7 @@ export class KvWatch {
   private readonly withPrevious: boolean;
   private readonly withCompacted: boolean;
   private readonly splitsRevisions: boolean;
+  private readonly skipsOwnKeys: boolean;
   private readonly wake: () => void;
   /** The lowest and the highest first byte that a key in the range can have. */
   private readonly firstByte: number;
@@ -62,6 +66,7 @@ export class KvWatch {
     this.withPrevious = options.withPrevious ?? false;
     this.withCompacted = options.withCompacted ?? false;
     this.splitsRevisions = options.splitsRevisions ?? false;
+    this.skipsOwnKeys = options.skipsOwnKeys ?? false;
     this.wake = wake;
     const { from, to } = options.range;
     this.firstByte = from === '' ? 0 : from.charCodeAt(0);
@@ -155,7 +160,7 @@ export class KvWatch {
       for (at = from; at < to; at += 1) {
         const change = changes.at(at);
         const key = store.nameOf(change);
-        if (!this.covers(key)) continue;
+        if (!this.covers(key) || (this.skipsOwnKeys && key.startsWith(OWN_PREFIX))) continue;
         if (this.isOfOneKey) return this.readVersions(change, eventsMax, bytesMax);
         if (this.splitsRevisions && at > from && (at - from >= CHANGES_PER_POLL || bytes >= SPLIT_BYTES)) {
           this.nextRevision = revision;

@@ -1,4 +1,4 @@
-import { BYTE_LIST_HEAD_BYTES, byteListCount, LIST_LENGTH_BYTES, listItemEnd } from '../../base/index.js';
+import { BYTE_LIST_HEAD_BYTES, byteListCount, LIST_LENGTH_BYTES, listItemEnd, OWN_PREFIX } from '../../base/index.js';
 import { CLUSTER_FLAG, COMMAND_CODES, REQUEST_VERSION, SESSION_FLAG } from './command-codec.js';
 
 /**
@@ -89,12 +89,15 @@ function isStampedPut(list: Uint8Array, start: number, end: number): boolean {
 }
 
 /**
- * The session of a put without a lease, which most requests are; -1 for any other request. Reads as little as possible,
- * because directors call it for every request.
+ * The session of a put without a lease to an ordinary key, which most requests are; -1 for any other request. Reads as
+ * little as possible, because directors call it for every request.
  */
 export function sessionOfPut(request: Uint8Array, start: number, end: number): number {
   // A number ends with the byte 0 only if it is 0, and the lease is the second-to-last number.
   if (request[end - 2] !== 0 || !isStampedPut(request, start, end)) return -1;
+  // The key follows the session's three numbers, the code and its length.
+  const keyAt = skipNumbers(request, start + 2, 5);
+  if (request[keyAt] === OWN_BYTES[0] && OWN_BYTES.every((byte, at) => request[keyAt + at] === byte)) return -1;
   let session = 0;
   let scale = 1;
   for (let at = start + 2; at < end; at += 1) {
@@ -106,6 +109,7 @@ export function sessionOfPut(request: Uint8Array, start: number, end: number): n
   return -1;
 }
 
+const OWN_BYTES = Buffer.from(OWN_PREFIX);
 const FLAGS_AT = 1;
 const NO_CODE = -1;
 const NUMBER_BYTES_MAX = 8;

@@ -2,6 +2,7 @@ import { type Clock, decodeByteList, encodeByteList, LIMITS, type Logger, RpcErr
 import type { CommandSettle, Consistency, LeadershipView, ProposeOptions, ReplicatedGroup } from '../../raft/index.js';
 import { ClusterTime } from '../machine/cluster-time.js';
 import type { KvMachine } from '../machine/kv-machine.js';
+import { joinAnswer } from '../machine/split-ranges.js';
 import type { KvWatch, KvWatchOptions } from '../machine/watch.js';
 import type { KvCommand, KvRequest, ReadCommand } from '../protocol/command.js';
 import { encodeRequest } from '../protocol/command-codec.js';
@@ -60,6 +61,8 @@ export interface AdmittedRequest {
   readonly read?: ReadCommand | undefined;
   /** A check that needs the latest state and runs before the request is proposed or read; see `leaseKeysCheck`. */
   readonly check?: (() => void) | undefined;
+  /** The user's command, if `request` has the result of `splitRanges` instead. */
+  readonly unsplit?: KvCommand | undefined;
 }
 
 /**
@@ -140,11 +143,12 @@ export class MetadataStore {
    * Read-only commands bypass the log.
    */
   submitAdmitted(
-    { request, replyBytes, read: command, check }: AdmittedRequest,
+    { request, replyBytes, read: command, check, unsplit }: AdmittedRequest,
     reader: ReplyReader,
     options: WriteOptions,
-    settle: CommandSettle,
+    given: CommandSettle,
   ): void {
+    const settle = unsplit === undefined ? given : joining(unsplit, given);
     if (command !== undefined) {
       const read = () => {
         check?.();
@@ -318,6 +322,17 @@ export class MetadataStore {
     this.expirer.stop();
     this.history.stop();
   }
+}
+
+/** Settles with the reply to `command`, given that to its split form. */
+function joining(command: KvCommand, settle: CommandSettle): CommandSettle {
+  return {
+    resolve: (bytes) => {
+      const { revision, answer } = decodeReply(bytes);
+      settle.resolve(encodeReply({ revision, answer: joinAnswer(command, answer) }));
+    },
+    reject: (error) => settle.reject(error),
+  };
 }
 
 /** Releases the reply budget once the reply is complete. */

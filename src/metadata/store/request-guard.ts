@@ -1,14 +1,19 @@
 import {
   BYTE_LIST_HEAD_BYTES,
+  isWithin,
   LIMITS,
   LIST_LENGTH_BYTES,
   listItemEnd,
   type NodeId,
   type NodeRole,
+  OWN_PREFIX,
+  QUEUE_PREFIXES,
   type Random,
   RpcError,
+  touches,
 } from '../../base/index.js';
 import type { KvMachine } from '../machine/kv-machine.js';
+import { splitRanges } from '../machine/split-ranges.js';
 import {
   isRead,
   type KvCommand,
@@ -21,7 +26,7 @@ import {
 } from '../protocol/command.js';
 import { encodeRequest } from '../protocol/command-codec.js';
 import { decodeRequest } from '../protocol/command-decoder.js';
-import { ALL_KEYS, isSingleKey } from '../protocol/key-value.js';
+import { ALL_KEYS, isSingleKey, singleKey } from '../protocol/key-value.js';
 import { drawLeaseId, isOwnedLease, type LeaseOwner, leaseOwner, mayUseLease } from '../protocol/lease-id.js';
 import { CommandRejection } from '../protocol/rejection.js';
 import { asBuffer, countPuts, sessionOfPut } from '../protocol/request-bytes.js';
@@ -38,7 +43,14 @@ import type { AdmittedRequest } from './metadata-store.js';
 export interface RequestGuardDependencies {
   readonly machine: Pick<
     KvMachine,
-    'hasOwnedLeases' | 'level' | 'countKeys' | 'leaseKeyCount' | 'isBelowLeaseQuota' | 'range' | 'read'
+    | 'hasOwnedLeases'
+    | 'level'
+    | 'countKeys'
+    | 'leaseKeyCount'
+    | 'leaseHasOwnKeys'
+    | 'isBelowLeaseQuota'
+    | 'range'
+    | 'read'
   >;
   /** Generates lease ids, so it must be unpredictable. */
   readonly random: Random;
@@ -88,7 +100,10 @@ export class RequestGuard {
       const check = leaseKeysCheck(this.deps.machine, [command], user);
       // The read queue is not limited by request size, so large requests go through the log.
       if (request.length <= SMALL_BYTES && isRead(command)) return { request, replyBytes: 0, read: command, check };
-      return { request, replyBytes: this.replyBytesOf(command, keys), check };
+      const replyBytes = this.replyBytesOf(command, keys);
+      const split = splitRanges(command);
+      if (split === undefined) return { request, replyBytes, check };
+      return { request: encodeRequest({ ...decoded, command: split }), replyBytes, check, unsplit: command };
     }
     const owned = encodeRequest({ ...decoded, command: this.withOwner(command, this.ownerOf(user)) });
     return { request: owned, replyBytes: 0 };
@@ -96,14 +111,14 @@ export class RequestGuard {
 
   /**
    * Checks a command that has not been encoded yet, and runs without a session. A lease is created with `createLease` only. It comes
-   * from an etcd client, so a transaction may read any number of keys.
+   * from an etcd client, so a transaction may read any number of keys. If the result has `split`, that is to be proposed.
    *
    * @throws RpcError `FORBIDDEN`, `KV_NOT_CAPABLE`, `KV_TOO_LARGE`, `KV_FULL`
    */
   admitCommand(
     command: Exclude<KvCommand, { readonly type: 'grantLease' | 'openLease' }>,
     user: MetadataUser,
-  ): Pick<AdmittedRequest, 'replyBytes' | 'check'> {
+  ): Pick<AdmittedRequest, 'replyBytes' | 'check' | 'unsplit'> & { readonly split?: KvCommand } {
     this.checkLevel(command);
     // Most commands are puts without a lease, by users who may write everything.
     const isPlain =
@@ -111,17 +126,21 @@ export class RequestGuard {
       command.lease === 0 &&
       !command.returnPrevious &&
       command.keepsValue !== true &&
+      !command.key.startsWith(OWN_PREFIX) &&
       user.may('write:*');
     if (!isPlain) {
       const owner = this.ownerOf(user);
       for (const lease of leasesOf(command)) checkLease(lease, owner);
       demandPermissions(command, user);
+      checkQueueWrites(command, user, owner);
     }
     this.deps.limits?.check(command);
     if (isPlain) return PLAIN;
     const check = leaseKeysCheck(this.deps.machine, [command], user);
     const keys = this.checkCost(command, this.deps.machine.level >= LARGE_LEVEL);
-    return { replyBytes: this.replyBytesOf(command, keys), check };
+    const replyBytes = this.replyBytesOf(command, keys);
+    const split = splitRanges(command);
+    return split === undefined ? { replyBytes, check } : { replyBytes, check, split, unsplit: command };
   }
 
   /**
@@ -168,12 +187,12 @@ export class RequestGuard {
 
   /** Checks a range that is read without a log entry. @throws RpcError `FORBIDDEN` */
   admitRange(op: RangeOp, user: MetadataUser): void {
-    if (!user.may('read:*')) demandPermissions(op, user);
+    if (!user.may('read:*') || op.range.from.startsWith(OWN_PREFIX)) demandPermissions(op, user);
   }
 
   /** Like {@link admitRange}, for an encoded request. @throws RpcError `FORBIDDEN` */
   admitRead(request: Uint8Array, user: MetadataUser): void {
-    if (user.may('read:*')) return;
+    if (user.may('read:*') && !asBuffer(request).includes(OWN_PREFIX)) return;
     const decoded = decode(request);
     if (decoded !== undefined) demandPermissions(decoded.command, user);
   }
@@ -194,6 +213,7 @@ export class RequestGuard {
     if (request.session !== undefined) checkLease(request.session.id, owner);
     for (const lease of leasesOf(request.command)) checkLease(lease, owner);
     demandPermissions(request.command, user);
+    checkQueueWrites(request.command, user, owner);
     limits?.check(request.command);
     return request;
   }
@@ -263,6 +283,23 @@ function demandPermissions(command: KvCommand, user: MetadataUser): void {
     user.demand(missing);
 }
 
+/**
+ * The permission to use a lock or an election does not allow changing the entries of others. An entry's key ends with the
+ * id of its lease in hexadecimal digits, which identifies its owner.
+ *
+ * @throws RpcError `FORBIDDEN`
+ */
+function checkQueueWrites(command: KvCommand, user: MetadataUser, owner: LeaseOwner): void {
+  if (command.type === 'txn') {
+    for (const step of [...command.thenOps, ...command.elseOps]) checkQueueWrites(step, user, owner);
+  }
+  if (command.type !== 'put' && command.type !== 'delete') return;
+  const range = command.type === 'put' ? singleKey(command.key) : command.range;
+  if (!isWithin(OWN_PREFIX, range) || !QUEUE_PREFIXES.some((prefix) => touches(prefix, range))) return;
+  const lease = Number.parseInt(range.from.slice(range.from.lastIndexOf('/') + 1), 16);
+  if (!isSingleKey(range) || !mayUseLease(lease, owner)) user.demand('administer');
+}
+
 /** The state machine accepts larger transactions, which the operator may allow for etcd clients. @throws RpcError `KV_TOO_LARGE` */
 function checkTxnOps(command: KvCommand): void {
   if (command.type !== 'txn') return;
@@ -305,7 +342,7 @@ const SMALL_BYTES = 8_192;
  * @returns `undefined` when there is nothing to check
  */
 function leaseKeysCheck(
-  machine: Pick<KvMachine, 'read'>,
+  machine: Pick<KvMachine, 'read' | 'leaseHasOwnKeys'>,
   commands: readonly KvCommand[],
   user: MetadataUser,
 ): (() => void) | undefined {
@@ -315,14 +352,20 @@ function leaseKeysCheck(
     if (command.type === 'timeToLive' && !command.withKeys) continue;
     for (const lease of leasesOf(command)) if (lease !== 0 && !isOwnedLease(lease)) leases.add(lease);
   }
-  if (leases.size === 0 || user.may(`${kind}:*`)) return undefined;
+  if (leases.size === 0) return undefined;
+  const mayUseOrdinary = user.may(`${kind}:*`);
+  // Renewals and puts are frequent, and neither delete nor reveal the lease's own keys.
+  if (mayUseOrdinary && kind === 'write' && commands[0]?.type !== 'revokeLease') return undefined;
   return () => {
     let left: number = LIMITS.kvDeletedKeysMax;
     for (const lease of leases) {
+      if (mayUseOrdinary && !machine.leaseHasOwnKeys(lease)) continue;
       if (left < 0) throw RpcError.of('KV_TOO_LARGE', 'the leases of the command have too many keys; split it up');
       const keys = keysOf(machine, lease);
       left -= keys.length;
-      if (!mayUseKeys(kind, keys, user)) throw forbidden(kind, lease, user);
+      // A permission for a range that spans the own keys does not cover them.
+      const own = keys.filter((key) => key.startsWith(OWN_PREFIX));
+      if (!mayUseKeys(kind, keys, user) || !mayUseKeys(kind, own, user)) throw forbidden(kind, lease, user);
     }
   };
 }

@@ -143,8 +143,17 @@ describe('the dashboard over HTTP', () => {
     const address = `127.0.0.1:${director.address.port}`;
     const directorClient = await connectDirectors({ directors: [address], tls: admin.files });
     const work = () => getWith(client.files, `${director.dashboardUrl}dashboard/work`);
+    const lock = await director.metadata.lock('ledger');
+    const unlock = `${director.dashboardUrl}dashboard/key?key=${lock.key}`;
+    expect(await getWith(client.files, unlock, 'DELETE')).to.include('no permission to change');
+    await getWith(admin.files, unlock, 'DELETE');
+    expect(await director.metadata.get(lock.key)).to.equal(undefined);
     await director.metadata.put('flotilla/actors/cart/state/1', '');
-    expect(await work()).to.include('cart');
+    expect(await work()).to.not.include('cart');
+    expect(await getWith(admin.files, `${director.dashboardUrl}dashboard/work`)).to.include('cart');
+    expect(await getWith(client.files, `${director.dashboardUrl}dashboard/keys?prefix=flotilla/`)).to.not.include(
+      'cart',
+    );
     expect(
       director.metrics().map(({ name }) => name),
       'the broker has not started',
@@ -156,7 +165,6 @@ describe('the dashboard over HTTP', () => {
     expect(await work())
       .to.include('shop.ship')
       .and.not.include('payroll.pay');
-    expect(await work()).to.not.include('cart');
     expect(await keys()).to.deep.equal(['shop/currency']);
     await directorClient.close();
   });
@@ -217,16 +225,24 @@ async function firstEvents(url: string): Promise<unknown[]> {
   return text.split('\n\n', 2).map((event) => JSON.parse(event.slice(event.indexOf('data: ') + 6)));
 }
 
-function getWith(files: { caFile: string; certFile: string; keyFile: string }, url: string): Promise<string> {
+function getWith(
+  files: { caFile: string; certFile: string; keyFile: string },
+  url: string,
+  method = 'GET',
+): Promise<string> {
   const [ca, cert, key] = [files.caFile, files.certFile, files.keyFile].map((file) => readFileSync(file));
   return new Promise((resolve, reject) => {
-    const asked = request(url, { ca, cert, key } as object, (response) => {
-      let text = '';
-      response.setEncoding('utf8').on('data', (part: string) => {
-        text += part;
-      });
-      response.on('end', () => resolve(text));
-    });
+    const asked = request(
+      url,
+      { ca, cert, key, method, headers: { 'x-flotilla': 'dashboard' } } as object,
+      (response) => {
+        let text = '';
+        response.setEncoding('utf8').on('data', (part: string) => {
+          text += part;
+        });
+        response.on('end', () => resolve(text));
+      },
+    );
     asked.on('error', reject).end();
   });
 }
