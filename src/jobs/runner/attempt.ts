@@ -166,12 +166,12 @@ export class Attempt {
   /** @throws RpcError `MESSAGE_UNDECODABLE` */
   private request(onGrant: () => void): LocalRequest {
     const { calls } = this.deps;
-    const { method, id, token, attempt, input, policy, submitter, restartedBy } = this.order;
+    const { method, id, stamp, token, attempt, input, policy, submitter, restartedBy } = this.order;
     const { fairnessKey, timeoutMs = 0, attempts = ATTEMPTS_DEFAULT } = policy;
     const restarter = restartedBy && identityOf(restartedBy);
     this.peer = new JobPeer(identityOf(submitter), restarter, calls.access, onGrant);
     const isLastAttempt = attempt >= attempts || !calls.isIdempotent(method);
-    const header = formatJobHeader({ id, attempt, isLastAttempt, token, method });
+    const header = formatJobHeader({ id, attempt, isLastAttempt, token, method, stamp });
     return {
       method,
       input: fromBytes(input),
