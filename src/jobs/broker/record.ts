@@ -87,7 +87,7 @@ export interface StoredAttempt extends JobAttempt {
 export interface StoredParent extends JobRef {
   /** The number of the child's ancestors. */
   readonly depth: number;
-  /** When a client last asked for this work: by submitting the first ancestor, or by retrying any of them. */
+  /** When a client last asked for this work again, by retrying any ancestor. Otherwise no later than the root's submit. */
   readonly requestedAtMs: number;
   /** When the parent was submitted or last restarted, and its failures since. */
   readonly sinceMs: number;
@@ -177,7 +177,9 @@ export function ownerOf(record: JobRecord): string {
   return linkOf(record)?.account?.[0] ?? submitterOf(record);
 }
 
-export function isSafeToRepeat({ attempts }: JobRecord): boolean {
+export function isSafeToRepeat({ state, attempts }: JobRecord): boolean {
+  // Job record 1 has no history of attempts, and neither has a job that has run after its backup.
+  if (attempts.length === 0) return state !== 'succeeded' && state !== 'failed' && state !== 'interrupted';
   return attempts.every(({ isIdempotent, outcome }) => isIdempotent || outcome === 'rejected');
 }
 
