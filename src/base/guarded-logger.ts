@@ -1,27 +1,20 @@
-import { describeThrown, fieldOf } from './errors/causes.js';
+import { loggableError } from './errors/loggable.js';
 import type { Logger } from './logger.js';
-
-type Entry = [fields: object, message: string];
+import { isError } from './realms.js';
 
 /**
- * Keeps the exceptions of an application's logger from the code that logs. For example, pino throws for a frozen error and for
- * one that contains itself. Such an entry is written again with a plain copy of its error.
+ * Wraps any logger that Flotilla writes to. The logger gets errors only as {@link loggableError} copies them, and its exceptions do
+ * not reach the code that logs.
  */
 export function guardedLogger(logger: Logger): Logger {
-  const tryToLog = (level: keyof Logger, ...entry: Entry): boolean => {
-    try {
-      logger[level](...entry);
-      return true;
-    } catch {
-      return false;
-    }
-  };
   const methodFor =
     (level: keyof Logger) =>
-    (...entry: Entry) => {
-      if (tryToLog(level, ...entry)) return;
-      const [fields, message] = entry;
-      tryToLog(level, withPlainErrors(fields), message);
+    (fields: object, ...rest: [message: string]) => {
+      try {
+        logger[level](withLoggableErrors(fields), ...rest);
+      } catch {
+        // There is nowhere else to report it.
+      }
     };
   const guarded = {
     debug: methodFor('debug'),
@@ -42,11 +35,13 @@ export function guardedLogger(logger: Logger): Logger {
   });
 }
 
-function withPlainErrors(fields: object): object {
-  const plain: Record<string, unknown> = { ...fields };
-  for (const key of ['err', 'error']) {
-    const error = plain[key];
-    if (typeof error === 'object') plain[key] = { message: describeThrown(error), stack: fieldOf(error, 'stack') };
+function withLoggableErrors(fields: object): object {
+  let loggable = fields;
+  for (const [key, value] of Object.entries(fields)) {
+    // Any value can be thrown.
+    const isThrown = key === 'err' || key === 'error' || key === 'cause';
+    if (typeof value !== 'object' || value === null || !(isThrown || isError(value))) continue;
+    loggable = { ...loggable, [key]: loggableError(value) };
   }
-  return plain;
+  return loggable;
 }

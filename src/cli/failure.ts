@@ -6,6 +6,7 @@ import {
   FlotillaError,
   loggedFailureOf,
   messageOrCause,
+  ownMessage,
   RpcError,
 } from '../base/index.js';
 
@@ -91,7 +92,7 @@ function hintFor({ reason, message, failureId, failedNode }: RpcError): string {
 }
 
 function plainMessage(error: unknown): string {
-  return error instanceof CommanderError ? error.message.replace(/^error: /, '') : messageOrCause(error);
+  return error instanceof CommanderError ? error.message.replace(/^error: /, '') : messageOrCause(error, ownMessage);
 }
 
 function oneLine(text: string): string {

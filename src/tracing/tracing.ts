@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module';
 import type { Attributes, Context, Span, SpanKind } from '@opentelemetry/api';
-import { FlotillaError, isError, type RpcCode, RpcError, SERVER_FAULTS } from '../base/index.js';
+import { FlotillaError, isError, messageOrCause, type RpcCode, RpcError, SERVER_FAULTS } from '../base/index.js';
 import {
   type CallContext,
   type Carrier,
@@ -189,13 +189,13 @@ class CallSpan {
     const { span } = this;
     const isOwn = !(thrown instanceof RpcError);
     const error = isOwn ? RpcError.of('HANDLER_FAILED', String(thrown)) : thrown;
-    const { code, reason, message, failureId } = error;
+    const { code, reason, failureId } = error;
     if (isOwn) span.recordException(isError(thrown) ? thrown : String(thrown));
     span.setAttribute('flotilla.reason', reason);
     if (failureId !== undefined) span.setAttribute('flotilla.failure_id', failureId);
     if (this.isFault(error)) {
       span.setAttribute('error.type', code);
-      span.setStatus({ code: this.api.SpanStatusCode.ERROR, message });
+      span.setStatus({ code: this.api.SpanStatusCode.ERROR, message: messageOrCause(error) });
     }
     this.end(code);
   }

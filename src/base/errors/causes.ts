@@ -11,9 +11,9 @@ import { isError } from '../realms.js';
  * The message followed by those of all causes, as in `fetch failed: connect ECONNREFUSED ::1:80; connect ECONNREFUSED 127.0.0.1:80`.
  * It is empty for a value that says nothing, such as `new Error()`.
  *
- * @param readMessage can replace messages that must not be shown
+ * @param readMessage `ownMessage` also shows the values that a schema has rejected
  */
-export function describeThrown(thrown: unknown, readMessage: MessageReader = ownMessage): string {
+export function describeThrown(thrown: unknown, readMessage: MessageReader = loggableMessage): string {
   const describe = ({ value, causes }: CauseTree, outerMessage: string): string => {
     const message = readMessage(value).slice(0, LIMITS.errorMessageCharsMax);
     const texts = new Set(causes.map((cause) => describe(cause, message || outerMessage)));
@@ -27,14 +27,14 @@ export function describeThrown(thrown: unknown, readMessage: MessageReader = own
 }
 
 /** For texts that programs may compare: the unchanged message, or {@link describeThrown} if there is none. */
-export function messageOrCause(thrown: unknown, readMessage: MessageReader = ownMessage): string {
+export function messageOrCause(thrown: unknown, readMessage: MessageReader = loggableMessage): string {
   return readMessage(thrown) || describeThrown(thrown, readMessage);
 }
 
 /** The fields of a log entry. `cause` is there if it adds to the message, because loggers omit deeply nested errors. */
 export function errorFields(err: unknown): { readonly err: unknown; readonly cause?: string } {
   const cause = describeThrown(err);
-  return ownMessage(err).startsWith(cause) ? { err } : { err, cause };
+  return loggableMessage(err).startsWith(cause) ? { err } : { err, cause };
 }
 
 /** All direct and indirect causes, each before its own. */
@@ -53,6 +53,17 @@ export function ownMessage(thrown: unknown): string {
     // A getter has thrown, or the object has no prototype.
   }
   return textField(thrown, 'message');
+}
+
+/** The message of a thrown value. A schema's message may quote what it has rejected, so the paths and kinds of its issues replace it. */
+export function loggableMessage(thrown: unknown): string {
+  const message = ownMessage(thrown);
+  if (!QUOTED_VALUE.test(message)) return message;
+  const issues = fieldOf(fieldOf(thrown, 'details'), 'issues');
+  const places = (Array.isArray(issues) ? issues : []).map((issue) =>
+    [fieldOf(issue, 'kind'), 'at', fieldOf(issue, 'path') || 'the top level'].filter(Boolean).join(' '),
+  );
+  return message.replace(QUOTED_VALUE, () => (places.length === 0 ? '' : ` (${places.join(', ')})`));
 }
 
 /** A property of a thrown value; `undefined` if its getter throws. */
@@ -117,6 +128,8 @@ function textField(value: unknown, name: string): string {
   return typeof field === 'string' || typeof field === 'number' ? String(field) : '';
 }
 
+/** What follows the words of `schemaMismatch`. */
+export const QUOTED_VALUE = /(?<=does not match its schema): .*/s;
 /** Leaves space for the causes after a long message. */
 const DESCRIPTION_CHARS_MAX = 4_096;
 const KEYS_MAX = 8;

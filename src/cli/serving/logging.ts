@@ -64,7 +64,7 @@ function loggerAt({ level, base }: LogOptions): Logger {
   };
   if (process.stderr.isTTY) {
     const who = [base.role, base.id].filter((part) => part !== undefined).join(' ');
-    return standardLogger({ level: STANDARD_LEVELS[level] ?? (level as LogLevel), who: () => who });
+    return guardedLogger(standardLogger({ level: STANDARD_LEVELS[level] ?? (level as LogLevel), who: () => who }));
   }
   // Synchronous writes, so that the last lines before the process ends are not lost.
   return guardedLogger(pino(options, pino.destination({ fd: 2, sync: true })));

@@ -170,7 +170,7 @@ for (const protocol of ['quic', 'tcp'] as const) {
       const err = new Error('the session store is down');
       const shop = browser({ authenticate: () => Promise.reject(err) }).service(Shop);
       const { failureId } = (await failure(shop.run('declared'))) as GatewayError;
-      expect(logged('a gateway call failed')[0]).to.include({ failureId, err });
+      expect(logged('a gateway call failed')[0]).to.nested.include({ failureId, 'err.message': err.message });
     });
   });
 }
