@@ -16,6 +16,8 @@ export interface NodeView extends MeasuredNode {
   status(): unknown;
   /** A short reason why the node cannot serve; `undefined` while it can. */
   notReady(): string | undefined;
+  /** Replaces that reason for a request without the token, because the application's texts may be in it. @internal */
+  unreadyNames?(): string | undefined;
   /** A short reason why the node needs a restart. @internal */
   notLive?(): string | undefined;
 }
@@ -123,7 +125,7 @@ async function route(options: AnswerContext, request: IncomingMessage, response:
   const rejection = httpRejection(options, request, path, pages?.isPublic(path));
   if (rejection !== undefined) send(response, { status: rejection.status, type: TEXT, body: `${rejection.why}\n` });
   else if (pages !== undefined) await pages.answer(request, response, path);
-  else send(response, await answerTo(options, path));
+  else send(response, await answerTo(options, request, path));
 }
 
 function send(response: ServerResponse, { status, type, body }: Answer): void {
@@ -143,13 +145,16 @@ interface Answer {
   readonly body: string;
 }
 
-async function answerTo({ node, expensive }: AnswerContext, path: string): Promise<Answer> {
+async function answerTo(context: AnswerContext, request: IncomingMessage, path: string): Promise<Answer> {
+  const { node, expensive } = context;
   switch (path) {
     case '/livez':
       return health(node.notLive?.());
     case '/readyz':
-    case '/healthz':
-      return health(node.notReady());
+    case '/healthz': {
+      const isAnonymous = httpRejection(context, request, path, false) !== undefined;
+      return health((isAnonymous ? node.unreadyNames?.() : undefined) ?? node.notReady());
+    }
     case '/metrics':
       return { status: 200, type: METRICS, body: await expensive.get(path, () => metricsOf(node)) };
     case '/status':

@@ -10,6 +10,8 @@ export class Probes {
   endpoint: HttpEndpoint | undefined;
   /** What `/readyz` reports until {@link worker} is set. */
   loading: () => string | undefined = () => undefined;
+  /** What `/readyz` reports without the token, while a check or declaration keeps the worker unready. */
+  unreadyNames: () => string | undefined = () => undefined;
   /** What `/livez` reports. */
   notLive: () => string | undefined = () => undefined;
   worker: ProbedNode | undefined;
@@ -18,6 +20,7 @@ export class Probes {
   async open(http: HttpOption | undefined, tls: TlsOptions, logger: Logger): Promise<void> {
     const view: ProbedNode = {
       notReady: () => (this.worker === undefined ? (this.loading() ?? 'starting') : this.worker.notReady()),
+      unreadyNames: () => this.unreadyNames(),
       notLive: () => this.notLive(),
       status: () => this.worker?.status() ?? { version: VERSION, registered: false },
       metrics: () => this.worker?.metrics() ?? [],

@@ -190,6 +190,7 @@ export class Worker implements AsyncDisposable {
     const pools = new HandlerPools(runtime, causes, checked.settings.rpc.loadShedding);
     try {
       probes.loading = () => pools.loading() ?? causes.reason;
+      probes.unreadyNames = () => causes.names;
       probes.notLive = () => pools.stuck();
       await probes.open(options.http, options.tls, runtime.logger);
       const services = await pools.start(options.services);

@@ -3,9 +3,7 @@ import {
   deferred,
   describeThrown,
   formatDuration,
-  isError,
   type Logger,
-  messageOrCause,
   pause,
   waitAtMost,
 } from '../../base/index.js';
@@ -63,9 +61,9 @@ export class ReadinessMonitor {
   private reporter(name: string, owner: object): (failure: Failure | undefined) => void {
     let lastCause: string | undefined;
     return (failure) => {
-      this.causes.set(owner, failure && `${name}: ${failure.reason}`);
+      this.causes.set(owner, failure && `${name}: ${failure.reason}`, name);
       const cause = failure?.cause;
-      if (cause && cause !== lastCause && !failure?.reason.includes(cause)) this.onCause?.(name, cause);
+      if (cause && cause !== lastCause) this.onCause?.(name, cause);
       lastCause = cause;
     };
   }
@@ -99,9 +97,9 @@ export class ReadinessMonitor {
   }
 }
 
-/** Logs the causes that a reason leaves out. Anyone can read a reason, and programs compare it. */
+/** Logs the error behind a reason. Every client can read a reason, so it never has an error's text. */
 export function logCause(logger: Logger): OnCause {
-  return (name, cause) => logger.warn({ readiness: name, cause }, 'the reason of an unready worker has further causes');
+  return (name, cause) => logger.warn({ readiness: name, cause }, 'an error has made the worker unready');
 }
 
 type OnCause = (name: string, cause: string) => void;
@@ -119,19 +117,7 @@ async function failureOf({ check }: HealthCheck, signal: AbortSignal): Promise<F
     const hasFailed = result === false || (result as Partial<Response> | undefined)?.ok === false;
     return hasFailed ? { reason: FAILED } : undefined;
   } catch (thrown) {
-    return { reason: reasonOf(thrown ?? ''), cause: describeThrown(thrown ?? '') };
-  }
-}
-
-function reasonOf(thrown: unknown): string {
-  const message = messageOrCause(thrown) || FAILED;
-  try {
-    // The message of a failed `fetch` says nothing without its cause.
-    const cause = isError(thrown) && isError(thrown.cause) ? messageOrCause(thrown.cause) : '';
-    return message.includes(cause) ? message : `${message}: ${cause}`;
-  } catch {
-    // A getter has thrown.
-    return message;
+    return { reason: FAILED, cause: describeThrown(thrown ?? '') };
   }
 }
 

@@ -4,7 +4,6 @@ import {
   FlotillaError,
   isRecord,
   Listeners,
-  messageOrCause,
   OPTION,
   OptionReader,
   type OptionRule,
@@ -56,8 +55,10 @@ export function readiness(name: string, options: ReadinessOptions = {}): Readine
     service: { name: 'readiness', methods: {} },
     handlers: {},
     readinessSource: source,
-    setUnready: (reason) =>
-      declare(messageOrCause(reason ?? '') || 'no reason was given', describeThrown(reason ?? '')),
+    setUnready(reason) {
+      if (typeof reason === 'string' || reason === undefined) declare(reason || 'no reason was given');
+      else declare('an error was reported', describeThrown(reason));
+    },
     setReady: () => declare(undefined),
   };
   return result;
@@ -77,7 +78,10 @@ export interface ReadinessOptions {
 
 /** The result of {@link readiness}. It applies to every worker that has it among its services. */
 export interface Readiness extends Implementation {
-  /** Makes the worker unready until {@link setReady}, whatever the check returns. Every node of the cluster can read `reason`. */
+  /**
+   * Makes the worker unready until {@link setReady}, whatever the check returns. Every node of the cluster can read a string. The
+   * text of an error is only logged.
+   */
   setUnready(reason: string | Error): void;
   /** Reverses {@link setUnready}. The worker stays unready while a check fails, or another cause remains. */
   setReady(): void;
@@ -89,7 +93,7 @@ export interface ReadinessSource {
   readonly healthCheck: HealthCheck | undefined;
   /** The reason that was passed to `setUnready`. */
   declared: string | undefined;
-  /** The same with all its causes. @internal */
+  /** The error that was passed instead, with all its causes. @internal */
   declaredCause?: string | undefined;
   /** Returns a function that removes the listener. */
   onDeclared(listener: () => void): () => void;

@@ -86,7 +86,7 @@ async function reportReadiness(exported: readonly Implementation[]): Promise<voi
     link.post(['unreadyCause', name, cause]),
   );
   await readiness.checked;
-  const report = (): void => link.post(['unready', causes.reason]);
+  const report = (): void => link.post(['unready', causes.reason, causes.names]);
   causes.onChange(report);
   report();
 }

@@ -11,7 +11,7 @@ export type ToRunner = CallStart | CallMessage | readonly [type: 'shutdown'] | r
 export type FromRunner =
   | CallMessage
   | readonly [type: 'loaded', implemented: Implemented]
-  | readonly [type: 'unready', reason: string | undefined]
+  | readonly [type: 'unready', reason: string | undefined, names: string | undefined]
   | readonly [type: 'unreadyCause', name: string, cause: string]
   | readonly [type: 'spawned', pid: number, isDetached: boolean]
   | readonly [type: 'reaped', pid: number]

@@ -141,8 +141,8 @@ export class Pool implements RunnerHost, CallPool {
     }
   }
 
-  onUnready(runner: Runner, reason: string | undefined): void {
-    this.causes.set(runner, reason);
+  onUnready(runner: Runner, reason: string | undefined, names: string | undefined): void {
+    this.causes.set(runner, reason, names);
   }
 
   onLost(runner: Runner, crash: Death | undefined): void {
@@ -249,7 +249,7 @@ export class Pool implements RunnerHost, CallPool {
     try {
       void this.observeReplacement(await this.addRunner());
     } catch (error) {
-      this.onNotReplaced(error, `${subject}: ${messageOrCause((error as Error).cause)}`);
+      this.onNotReplaced(error, subject);
     } finally {
       overdue.cancel();
     }

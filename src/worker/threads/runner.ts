@@ -11,7 +11,7 @@ import { unpackError } from './values.js';
 export interface RunnerHost extends ShutdownHost {
   readonly reaper: Reaper;
   /** The module in the runner has reported that it is unready, or ready. */
-  onUnready(runner: Runner, reason: string | undefined): void;
+  onUnready(runner: Runner, reason: string | undefined, names: string | undefined): void;
   /** The runner takes no more calls. `crash` is set if nobody has stopped it, and no call reports the cause. */
   onLost(runner: Runner, crash: Death | undefined): void;
 }
@@ -117,7 +117,7 @@ export class Runner {
         logCause(this.host.logger)(message[1], message[2]);
         break;
       case 'unready':
-        if (this.state === 'loading' || this.state === 'ready') this.host.onUnready(this, message[1]);
+        if (this.state === 'loading' || this.state === 'ready') this.host.onUnready(this, message[1], message[2]);
         break;
       case 'spawned':
         if (!isInScope(this.host.settings.killPrograms, message[2])) break;

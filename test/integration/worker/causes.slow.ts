@@ -56,15 +56,16 @@ describe('the cause of a failure', () => {
 
       await client.service(Failing).becomeUnready();
       expect(await logged).to.equal(`fetch failed: ${REFUSED}`);
-      expect(worker.notReady()).to.match(/rates: fetch failed$/);
+      expect(worker.notReady()).to.match(/rates: an error was reported$/);
     });
   }
 
-  it('of a health check is in the reason', async () => {
-    const database = readiness('database', { check: () => Promise.reject(refusedConnection()) });
+  it('of a health check is logged, and is not in the reason', async () => {
+    const { logger, logged } = causeLogger();
     const api = readiness('api', { check: () => Promise.reject(failedFetch()) });
-    await using worker = await cluster.addWorker({ services: [database, api] });
-    expect(worker.notReady()).to.include(`database: ${REFUSED}; api: fetch failed: ${REFUSED}`);
+    await using worker = await cluster.addWorker({ services: [api], logger });
+    expect(await logged).to.equal(`fetch failed: ${REFUSED}`);
+    expect(worker.notReady()).to.equal('api: the health check has failed');
   });
 
   it('of a scheduled run is logged and stored', async () => {

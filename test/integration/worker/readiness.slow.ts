@@ -45,9 +45,14 @@ describe('the readiness of a pool', () => {
   for (const [kind, pool] of Object.entries(POOLS)) {
     it(`follows the health check and the declaration of a ${kind}, until that has exited`, async () => {
       writeFileSync(fileOf('crashed'), '');
-      const worker = await cluster.addWorker({ services: [pool()], http: '127.0.0.1:0' });
-      const probe = await fetch(`http://${worker.httpAddress}/readyz`);
-      expect([probe.status, await probe.text()]).to.deep.equal([503, 'browser: the health check has failed\n']);
+      const token = 't'.repeat(20);
+      const worker = await cluster.addWorker({ services: [pool()], http: { listen: '127.0.0.1:0', token } });
+      const probe = async (authorization = ''): Promise<unknown> => {
+        const response = await fetch(`http://${worker.httpAddress}/readyz`, { headers: { authorization } });
+        return [response.status, await response.text()];
+      };
+      expect(await probe(`Bearer ${token}`)).to.deep.equal([503, 'browser: the health check has failed\n']);
+      expect(await probe()).to.deep.equal([503, 'browser\n']);
       rmSync(fileOf('crashed'));
       expect(await run('giveUp')).to.equal('pool');
       expect(worker.notReady()).to.equal('browser: it has given up');
@@ -67,7 +72,7 @@ describe('the readiness of a pool', () => {
     writeFileSync(fileOf('unloadable'), '');
     await errorOf(run('exit'));
     const waiting = run('render');
-    await until(() => worker.notReady() === 'no process can load readiness-handlers.js: no fonts');
+    await until(() => worker.notReady() === 'no process can load readiness-handlers.js');
     const other = await cluster.addWorker({ services: [implement(Renderer, { run: () => 'other' })] });
     expect(await waiting).to.equal('other');
     await other.drain();

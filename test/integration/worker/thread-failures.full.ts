@@ -249,7 +249,7 @@ describe('a pool of threads or processes', () => {
     writeFileSync(module, "throw new Error('no model');");
     await errorOf(pool.run('crash', 'exit'));
     const waiting = pool.run('echo', 1);
-    await until(() => pool.cluster.workers[1]?.notReady() === 'no thread can load changing.mjs: no model');
+    await until(() => pool.cluster.workers[1]?.notReady() === 'no thread can load changing.mjs');
     expect(pool.logged.at(-1)?.err?.message).to.include('no model');
     writeFileSync(module, working);
     expect(await waiting).to.equal(1);

@@ -152,7 +152,7 @@ describe('an unready worker', () => {
       problemsOf({ answering: [], silent: [] }, await cluster.run(client.members()), 0).map(
         ({ state, what }) => `${state}: ${what}`,
       );
-    gpus[0]!.setUnready(new Error('too\nhot'));
+    gpus[0]!.setUnready('too\nhot');
     expect([workers[0]!.notReady(), gauge()]).to.deep.equal(['gpu: too\\nhot', 1]);
     await cluster.clock.advance(100);
     expect(await problems()).to.deep.equal(['degraded: worker w1 is not ready (gpu: too\\nhot)']);

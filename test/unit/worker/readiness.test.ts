@@ -21,8 +21,8 @@ describe('readiness', () => {
       () => new Response(null, { status: 500 }),
       'db: the health check has failed',
     ],
-    throws: [() => JSON.parse(''), 'db: Unexpected end of JSON input'],
-    rejects: [() => Promise.reject(new Error('no route')), 'db: no route'],
+    throws: [() => JSON.parse(''), 'db: the health check has failed'],
+    rejects: [() => Promise.reject(new Error('no route')), 'db: the health check has failed'],
     'rejects with something that has no text': [
       () => Promise.reject(Object.create(null)),
       'db: the health check has failed',
@@ -87,6 +87,8 @@ describe('readiness', () => {
     gpu.setUnready(`\u001b[2J\ud800${'x'.repeat(100_000)}`);
     expect(causes.reason).to.match(/^gpu: \\u001b\[2J\ufffdx+…$/);
     expect(causes.reason).to.have.length(LIMITS.unreadyReasonCharsMax);
+    gpu.setUnready(new Error('secret'));
+    expect([causes.reason, causes.names]).to.deep.equal(['gpu: an error was reported', 'gpu']);
     gpu.setUnready(undefined as never);
     expect(causes.reason).to.equal('gpu: no reason was given');
     gpu.setReady();
