@@ -6,7 +6,6 @@ import {
   FlotillaError,
   isPermanentRejection,
   type LoggedFailure,
-  messageOf,
   newFailureId,
   RpcError,
 } from '../base/index.js';
@@ -174,7 +173,7 @@ export class Activation {
     try {
       return new Snapshot(state);
     } catch (cause) {
-      throw new FlotillaError('OPTION_INVALID', `option state: ${messageOf(cause)}`, { cause });
+      throw new FlotillaError('OPTION_INVALID', 'option state has returned a value that cannot be saved', { cause });
     }
   }
 

@@ -1,4 +1,4 @@
-import { messageOrCause, RpcError, unsupportedFormat } from '../base/index.js';
+import { messageOrCause, operationError, unsupportedFormat } from '../base/index.js';
 import type { Metadata } from '../metadata/index.js';
 import { decodeMessage, encodeMessage, joinedMessage } from '../rpc/index.js';
 import { shardOfKey } from './definition/index.js';
@@ -48,7 +48,7 @@ export function encodeState(state: unknown, version = 1): Uint8Array {
     head.writeUInt32BE(version, 1);
     return Buffer.concat([head, joinedMessage(encodeMessage(state, 'state'))]);
   } catch (cause) {
-    throw RpcError.of('OUTPUT_INVALID', `the state cannot be saved: ${messageOrCause(cause)}`, { cause });
+    throw operationError('OUTPUT_INVALID', `the state cannot be saved: ${messageOrCause(cause)}`, { cause });
   }
 }
 

@@ -10,7 +10,7 @@ import {
   rowOf,
   withoutInternalDetails,
 } from '../base/index.js';
-import { isRejectionOf, isShed } from '../rpc/index.js';
+import { isShed } from '../rpc/index.js';
 import type { ErrorJson } from './browser/gateway-error.js';
 import { toJsonForm } from './browser/json-form.js';
 
@@ -34,14 +34,12 @@ export class Rejection extends RpcError {
  * and those of other errors may contain anything, so both are replaced.
  *
  * @param method the method that the gateway has called
- * @param input what the HTTP client has sent
  * @returns `thrown` itself if nothing is withheld
  */
-export function publicError(thrown: unknown, method: string | undefined, input?: unknown): RpcError {
+export function publicError(thrown: unknown, method: string | undefined): RpcError {
   if (thrown instanceof Rejection) return thrown;
   if (!(thrown instanceof RpcError) || isWrapped(thrown)) return new RpcError('INTERNAL', 'the gateway failed');
-  if (isInternalError(thrown) && !isRejectionOf(input, thrown))
-    return thrown.copy({ details: undefined }, 'the service could not complete the call');
+  if (isInternalError(thrown)) return thrown.copy({ details: undefined }, 'the service could not complete the call');
   if (isPublicReason(thrown.reason)) return withoutInternalDetails(thrown);
   const { reason, maybeExecuted, details, retryAfterMs = 0 } = thrown;
   // 429 would tell the user that their own requests are too many.

@@ -30,8 +30,6 @@ export class HttpExchange {
   received: ReplyHeaders = {};
   /** `service.method`, once it is known. */
   method: string | undefined;
-  /** The input of a unary call or a server stream, once it has been read. */
-  input: unknown;
   readonly request: Request;
   readonly settings: GatewaySettings;
   private readonly controller = new AbortController();
@@ -143,7 +141,7 @@ export class HttpExchange {
   failure(thrown: unknown): RpcError {
     if (this.isPastDeadline(thrown)) this.expire();
     const original = this.cause ?? thrown;
-    const error = publicError(original, this.method, this.input);
+    const error = publicError(original, this.method);
     if (error === original || error.reason === 'CLOSED') return error;
     const { logger } = this.settings;
     const fields = { path: new URL(this.request.url).pathname, reason: error.reason, err: original };

@@ -97,7 +97,6 @@ async function respond(
       : { method, input: await readInput(exchange, format) },
   }));
   const { input } = call;
-  if (!isUpload) exchange.input = input;
   const reply = isUpload
     ? await client.clientStream(call.method, input as Messages, exchange.callOptions(headers)).catch(rejectLargeUpload)
     : await client.unary(method, input, exchange.callOptions(headers));
@@ -125,7 +124,6 @@ async function respondWithStream(call: GatewayCall, isDefined: boolean): Promise
     const first = await readInput(exchange, format);
     return { headers: await withMessage(request, resumed(first), authenticate), input: first };
   });
-  exchange.input = input;
   const framing = format === 'connect' ? new Envelopes(exchange) : new Events(exchange, method, input);
   // The status and headers of a stream do not depend on its handler.
   if (request.method === 'HEAD') return streamResponse(exchange, framing, noReplies());

@@ -8,7 +8,7 @@ import type { AnyMethod } from './service.js';
 
 /**
  * Declares the errors that a method's handler throws deliberately: for each code, a synchronous schema of the error's `details`.
- * The declaration changes nothing on the wire.
+ * A worker sends only those fields of the details that the schema keeps.
  *
  * ```ts
  * const Shop = defineService('shop', {
@@ -48,9 +48,9 @@ export function isDeclaredError<D extends MethodErrors>(method: D, error: unknow
   if (schema === undefined || reason !== 'APPLICATION' || details === undefined) return false;
   // Flotilla's own errors get that reason too when a handler passes them on.
   if (isInternal === true || isInternalOrigin(originOf(error as Error))) return false;
-  if (issuesOfDetails(schema, details) !== undefined) return false;
+  if (checkDetails(schema, details).issues !== undefined) return false;
   // `{ omitted }` stands for details that could not be sent, and matches a schema that requires nothing.
-  return Object.keys(Object(details)).join() !== 'omitted' || issuesOfDetails(schema, {}) !== undefined;
+  return Object.keys(Object(details)).join() !== 'omitted' || checkDetails(schema, {}).issues !== undefined;
 }
 
 /** For each error code, the schema of the details. Use a union for several errors with the same code. */
@@ -81,12 +81,9 @@ export function schemaOfError(method: MethodErrors, code: unknown): StandardSche
   return RPC_CODES.includes(code as RpcCode) ? method.declaredErrors[code as RpcCode] : undefined;
 }
 
-export function issuesOfDetails(
-  schema: StandardSchemaV1,
-  details: unknown,
-): readonly StandardSchemaV1.Issue[] | undefined {
+export function checkDetails(schema: StandardSchemaV1, details: unknown): StandardSchemaV1.Result<unknown> {
   const result = schema['~standard'].validate(details);
-  if (!isPromise(result)) return result.issues;
+  if (!isPromise(result)) return result;
   result.catch(() => undefined);
   throw invalid('the schema of a declared error must be synchronous, and must not throw');
 }

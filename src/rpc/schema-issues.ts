@@ -11,6 +11,11 @@ export function plainIssue({ message, path }: StandardSchemaV1.Issue): PlainIssu
   return { message, path: (path ?? []).map((part) => String(typeof part === 'object' ? part.key : part)).join('.') };
 }
 
+/** Adds the library's name for the kind of issue, such as `invalid_type`, which a log shows instead of the message. */
+export function loggedIssue(issue: StandardSchemaV1.Issue): PlainIssue & { readonly kind: unknown } {
+  return { ...plainIssue(issue), kind: Reflect.get(issue, 'code') ?? Reflect.get(issue, 'type') };
+}
+
 export function describeIssue(issue: PlainIssue | undefined): string {
   if (issue === undefined) return '';
   return issue.path === '' ? issue.message : `${issue.path}: ${issue.message}`;

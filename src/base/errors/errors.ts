@@ -116,7 +116,10 @@ export class RpcError extends Error {
     return setOrigin(copy, originOfCopy(this, copy));
   }
 
-  /** Converts any thrown value to an `RpcError`. An `RpcError` is returned unchanged. */
+  /**
+   * Converts any thrown value to an `RpcError`. An `RpcError` is returned unchanged. If a handler throws the result, it
+   * counts as the exception itself, so the caller does not get its message.
+   */
   static from(error: unknown): RpcError {
     if (error instanceof RpcError) return error;
     // The caller has passed a wrong option or filter, and nothing was sent.
@@ -188,8 +191,6 @@ const OPERATION = Symbol.for('flotilla-rpc.operation');
 export function originOfThrown(thrown: RpcError): ErrorOrigin | undefined {
   const origin = originOf(thrown);
   const isOwn = !isOperationError(thrown);
-  // The application itself has called `RpcError.from`.
-  if (origin === 'exception' && isOwn) return 'handler';
   if (origin === 'schema' && !isOwn) return 'cluster';
   if (origin !== undefined || thrown.reason === 'APPLICATION') return origin;
   // The other reasons describe the cluster, and also reach a handler outside any operation, as through its signal.

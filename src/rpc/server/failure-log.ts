@@ -1,7 +1,8 @@
 import { AsyncResource } from 'node:async_hooks';
 import { randomBytes } from 'node:crypto';
-import { errorFields, type LoggedFailure, newFailureId } from '../../base/index.js';
-import type { CallContext } from '../service.js';
+import { describeThrown, errorFields, type LoggedFailure, newFailureId, ownMessage } from '../../base/index.js';
+import type { AnyMethod, CallContext } from '../service.js';
+import type { EncodedRequest } from './input-digest.js';
 import type { ServerOptions } from './options.js';
 
 /** Logs the exceptions of a server's handlers, each under an id that the caller gets too. */
@@ -25,7 +26,12 @@ export class FailureLog {
       ...(traceId === undefined ? {} : { traceId }),
       ...errorFields(err),
     };
-    const log = (): void => logger.error(fields, 'handler failed');
+    const text = describeThrown(err, ownMessage);
+    const quotesValue = text !== describeThrown(err);
+    const log = (): void => {
+      logger.error(fields, 'handler failed');
+      if (quotesValue) logger.debug({ method, failureId, text }, 'a schema has rejected a value');
+    };
     if (logScope?.resource === undefined) log();
     else logScope.resource.runInAsyncScope(log);
     return { failureId, failedNode: identity.id };
@@ -34,6 +40,8 @@ export class FailureLog {
 
 export interface FailedCall extends Pick<CallContext, 'method' | 'headers'> {
   readonly peer: Pick<CallContext['peer'], 'role' | 'id'>;
+  readonly served?: { readonly definition: AnyMethod };
+  readonly request?: EncodedRequest | undefined;
   readonly logScope?: LogScope | undefined;
   readonly jobCall?: object | undefined;
   readonly hasBegun?: boolean;

@@ -1,4 +1,5 @@
 import {
+  asOperationError,
   CONSENSUS_REASONS,
   isOperationError,
   isPublicReason,
@@ -11,18 +12,25 @@ import {
   withOrigin,
 } from '../../base/index.js';
 import { INTERNAL_PREFIX } from '../service.js';
+import { withDeclaredDetails } from './declared-error.js';
 import type { FailedCall, FailureLog } from './failure-log.js';
+import { withoutValues } from './withheld-values.js';
 
 /** Returns the error for the caller when the output or the headers of a handler cannot be sent. */
-export function outputError(thrown: unknown): RpcError {
+export function outputError(
+  thrown: unknown,
+  call: FailedCall & { readonly host: { failureLog: FailureLog } },
+): RpcError {
   const { reason, message } = RpcError.from(thrown);
-  const cause = { maybeExecuted: true, cause: thrown };
-  return RpcError.of(reason === 'INPUT_INVALID' ? 'OUTPUT_INVALID' : reason, message, cause);
+  const options = { maybeExecuted: true, cause: thrown };
+  const error = RpcError.of(reason === 'INPUT_INVALID' ? 'OUTPUT_INVALID' : reason, message, options);
+  if (call.method.startsWith(INTERNAL_PREFIX)) return error;
+  return withoutValues(error, asOperationError(error.copy({ cause: undefined })), call, call.host.failureLog);
 }
 
 /**
- * Returns the error for the caller when a handler has failed. An `RpcError` is passed on. For any other error the caller learns
- * only that the handler failed, and the id under which the log has the details.
+ * Returns the error for the caller when a handler has failed. An `RpcError` is passed on, {@link withoutValues}. For any other
+ * error the caller learns only that the handler failed, and the id under which the log has the details.
  * The origin of the result tells a gateway whether to show its text.
  *
  * Once a call has begun, the result has `maybeExecuted: false` only if a layer has rejected it before the handler (see
@@ -40,9 +48,9 @@ export function handlerError(thrown: unknown, call: FailedCall, log: FailureLog)
   // No handler has run, so a schema can ask the caller for a retry. A job would be retried without a limit.
   const isOwnReason = !isOperationError(thrown) && !isPublicReason(thrown.reason);
   if (call.hasBegun === false && call.jobCall === undefined && isOwnReason && thrown.retryable) return thrown;
-  if (isOfDirector(thrown)) return thrown.asMaybeExecuted();
+  if (isOfDirector(thrown)) return withoutValues(thrown.asMaybeExecuted(), thrown, call, log);
   const origin = originOfThrown(thrown);
-  // An operation has wrapped the exception, as an upload does with that of its source.
+  // `RpcError.from` has wrapped the exception, in the handler or in an operation such as an upload.
   if (origin === 'exception') {
     const { message, failureId, failedNode } = logException(thrown, call, log);
     return setOrigin(thrown.copy({ maybeExecuted: true, failureId, failedNode }, message), origin);
@@ -50,7 +58,8 @@ export function handlerError(thrown: unknown, call: FailedCall, log: FailureLog)
   const outer = withOuterReason(thrown);
   const isOfCall = !isOperationError(outer) && (outer.reason === 'APPLICATION' || call.hasBegun !== true);
   const error = isOfCall ? outer : outer.asMaybeExecuted();
-  return isPublicReason(error.reason) ? withOrigin(error, origin) : error;
+  const marked = isPublicReason(error.reason) ? withOrigin(error, origin) : error;
+  return withDeclaredDetails(withoutValues(marked, thrown, call, log), call.served?.definition);
 }
 
 /** Returns the error that the caller gets instead of the exception. */

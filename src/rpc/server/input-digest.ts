@@ -1,6 +1,7 @@
-/** Identifies a rejected input, so that a gateway can tell whether its HTTP client has sent that input. */
+/** Identifies a rejected input, so that a worker whose nested call has failed can tell whether its own caller has sent that input. */
 import { hash } from 'node:crypto';
 import { isRecord, LIMITS, objectOf, type RpcError, rejectedInputOf } from '../../base/index.js';
+import { readPayload } from '../messages/payload.js';
 import { encodeMessage, joinedMessage } from '../wire/message.js';
 
 /**
@@ -19,12 +20,25 @@ export function rejectionDigest(input: unknown, { message, details }: RpcError):
   }
 }
 
-/** Whether the error is a schema's rejection of this input, or of one of its fields. */
-export function isRejectionOf(input: unknown, error: RpcError): boolean {
+/** The message of a call as it has arrived. The decoded one proves nothing, because a schema or a handler may add a secret to it. */
+export interface EncodedRequest {
+  readonly flags: number;
+  /** A string, which is the cheapest copy of a few bytes. */
+  readonly latin1: string;
+}
+
+/** Whether the error is a schema's rejection of this request, or of one of its fields. */
+export function isRejectionOf(request: EncodedRequest | undefined, error: RpcError): boolean {
   const digest = rejectedInputOf(error);
-  if (digest === undefined) return false;
-  const fields = isRecord(input) ? Object.values(input) : [];
-  return [input, ...(fields.length > FIELDS_MAX ? [] : fields)].some((part) => rejectionDigest(part, error) === digest);
+  if (digest === undefined || request === undefined) return false;
+  const bytes = Buffer.from(request.latin1, 'latin1');
+  const parts = [readPayload(request.flags, bytes, 0, bytes.length, INPUT_BYTES_MAX)];
+  // The loop also visits the parts that it adds, such as the `input` of an actor's message.
+  for (const part of parts) {
+    const fields = isRecord(part) ? Object.values(part) : [];
+    if (parts.length - 1 + fields.length <= FIELDS_MAX) parts.push(...fields);
+  }
+  return parts.some((part) => rejectionDigest(part, error) === digest);
 }
 
 function bytesOf(value: unknown): Uint8Array {
@@ -39,6 +53,6 @@ export function sortKeys(value: unknown): unknown {
   return objectOf(entries.map(([key, member]) => [key, sortKeys(member)]));
 }
 
-const INPUT_BYTES_MAX = 64 * 1024;
+export const INPUT_BYTES_MAX = 64 * 1024;
 /** Each field could be a guess at an internal value. */
 const FIELDS_MAX = 16;

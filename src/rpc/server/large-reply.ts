@@ -70,7 +70,7 @@ export class LargeReply implements OutgoingMessage, StoppableCall {
     try {
       this.write(copy.payload, isCompressed);
     } catch (error) {
-      this.stop(outputError(error));
+      this.stop(outputError(error, this.call));
     }
     copy.release();
   }

@@ -1,12 +1,12 @@
 /** Runs the schemas of a method. They are application code, so whatever they throw must pass `handlerError`. */
-import { promiseHooks } from 'node:v8';
-import { isPromise, RpcError, schemaMismatch, setOrigin, setRejectedInput } from '../../base/index.js';
-import { describeIssue, plainIssue } from '../schema-issues.js';
+import { isPromise, operationError, RpcError, schemaMismatch, setOrigin, setRejectedInput } from '../../base/index.js';
+import { describeIssue, loggedIssue, plainIssue } from '../schema-issues.js';
 import type { AnyMethod } from '../service.js';
 import { abortEarly, ISSUES_MAX } from './early-abort.js';
 import type { FailedCall, FailureLog } from './failure-log.js';
 import { handlerError } from './handler-error.js';
 import { rejectionDigest } from './input-digest.js';
+import { runSchema } from './run-schema.js';
 import { boundCopies } from './schema-copies.js';
 
 /**
@@ -27,28 +27,11 @@ export function checkInput(
   return isPromise(result) ? awaitInput(call, log, result, message) : unwrapInput(result, message, number);
 }
 
-/** @throws RpcError `OUTPUT_INVALID` with `details.issues` */
+/** @throws RpcError `OUTPUT_INVALID`, whose text `handlerError` withholds */
 export function checkOutput(schema: Schema | undefined, message: unknown): unknown {
   if (schema === undefined) return message;
   const result = validateBounded(schema, message, false);
   return isPromise(result) ? result.then(unwrapOutput) : unwrapOutput(result);
-}
-
-/**
- * Runs `check`, which uses `schema`. zod drops the promises of asynchronous refinements, as when it first tries a schema
- * synchronously, and their rejections would end the process. Parsing every message asynchronously would avoid only some of them,
- * and would let calls overtake each other.
- */
-export function runSchema<Result>(schema: Schema, check: () => Result): Result {
-  if (schema['~standard'].vendor !== 'zod') return check();
-  const promises: Promise<unknown>[] = [];
-  const stop = promiseHooks.onInit((promise) => promises.push(promise));
-  try {
-    return check();
-  } finally {
-    stop();
-    for (const promise of promises) promise.catch(() => undefined);
-  }
 }
 
 function validateBounded(
@@ -97,24 +80,18 @@ function unwrapInput(result: SchemaResult, message: unknown, number?: number): u
   if (result.issues === undefined) return result.value;
   // The schema of an actor's method checks only a part of the message.
   const rejected = 'checkedPart' in result ? result.checkedPart : message;
-  const error = mismatch(result.issues, 'input', number);
+  const issues = result.issues.slice(0, ISSUES_MAX).map(plainIssue);
+  const text = `${schemaMismatch('input')}: ${describeIssue(issues[0])}${number === undefined ? '' : ` (in message ${number})`}`;
+  const error = setOrigin(RpcError.of('INPUT_INVALID', text, { details: { issues } }), 'schema');
   throw setRejectedInput(error, rejectionDigest(rejected, error));
 }
 
 function unwrapOutput(result: SchemaResult): unknown {
   if (result.issues === undefined) return result.value;
-  throw mismatch(result.issues, 'output');
-}
-
-function mismatch(found: NonNullable<SchemaResult['issues']>, which: 'input' | 'output', number?: number): RpcError {
-  const issues = found.slice(0, ISSUES_MAX).map(plainIssue);
-  const problem = describeIssue(issues[0]);
-  const error = RpcError.of(
-    which === 'input' ? 'INPUT_INVALID' : 'OUTPUT_INVALID',
-    `${schemaMismatch(which)}: ${problem}${number === undefined ? '' : ` (in message ${number})`}`,
-    { details: { issues } },
-  );
-  return setOrigin(error, 'schema');
+  const issues = result.issues.slice(0, ISSUES_MAX).map(loggedIssue);
+  throw operationError('OUTPUT_INVALID', `${schemaMismatch('output')}: ${describeIssue(issues[0])}`, {
+    details: { issues },
+  });
 }
 
 type Call = FailedCall & { readonly done?: boolean };

@@ -447,14 +447,14 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
         this.finish();
         // As on a lane, a unary call has succeeded even if its reply still waits for room.
         if (kind === 'unary') recordEnd(call, 'succeeded');
-        this.answerWhenWritten(() => this.answerEnd(call));
+        this.answerWhenWritten(call, () => this.answerEnd(call));
       },
       (error: unknown) => {
         this.finish();
         // A handler usually reacts to a cancellation by throwing, which is not a failure.
         if (this.answered || this.isAnswerPending) return;
         const failure = handlerError(error, call, this.calls.server.failureLog);
-        this.answerWhenWritten(() => this.answerError(failure));
+        this.answerWhenWritten(call, () => this.answerError(failure));
       },
     );
   }
@@ -515,7 +515,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       this.writer?.write(message);
       this.heartbeats.onSent();
     } catch (error) {
-      throw outputError(error);
+      throw outputError(error, call);
     }
   }
 
@@ -533,7 +533,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   }
 
   /** Replies that wait need no slot, but their call can still be stopped. */
-  private answerWhenWritten(answer: () => void): void {
+  private answerWhenWritten(call: ServerCall, answer: () => void): void {
     if (this.isAnswerPending) return;
     const written = this.writer?.written;
     if (written === undefined) answer();
@@ -542,7 +542,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       // The caller may read only once it has stopped sending.
       this.stream.stop(CLOSE_CODES.NONE);
       this.reader.release();
-      written.then(answer, (error: unknown) => this.answerError(outputError(error)));
+      written.then(answer, (error: unknown) => this.answerError(outputError(error, call)));
     }
   }
 
@@ -620,7 +620,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       return;
     }
     const failure = error.asMaybeExecuted();
-    this.answerWhenWritten(() => this.answerError(failure));
+    this.answerWhenWritten(call, () => this.answerError(failure));
     recordEnd(call, 'failed', failure);
     this.abortHandler(call, failure);
     this.inputs?.queue.finish(failure);

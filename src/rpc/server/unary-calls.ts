@@ -167,7 +167,7 @@ export class UnaryCalls {
         body = compressed ?? encoded;
       }
     } catch (thrown) {
-      this.answerError(lane, call, outputError(thrown));
+      this.answerError(lane, call, outputError(thrown, call));
       return;
     }
     this.reply(lane, call, body, isCompressed);
@@ -208,7 +208,7 @@ export class UnaryCalls {
         mayUseLane && lane.reply(call.callId, calls.reportLoad(), body, isCompressed, call.replyHeaders, calls.isIdle);
       if (!isSent) new LargeReply(calls, flow, lane, call, sizeBytes).send(body, isCompressed);
     } catch (thrown) {
-      this.answerError(lane, call, outputError(thrown));
+      this.answerError(lane, call, outputError(thrown, call));
       return;
     }
     recordEnd(call, 'succeeded', undefined, call.durationMs);

@@ -37,7 +37,8 @@ function encodeError(error: RpcError, dialect: Dialect, headers: Headers | undef
   const { message, details } = error;
   // A handler's rejection has an origin already, so this one is the server's own.
   const origin = wireOrigin(originOf(error)) ?? (error.reason === 'INPUT_INVALID' ? 'schema' : undefined);
-  const rejectedInput = rejectedInputOf(error);
+  // Anyone but the sender of an input could test guesses against its digest.
+  const rejectedInput = origin === 'schema' ? rejectedInputOf(error) : undefined;
   const fields = {
     reason: error.reason,
     message:

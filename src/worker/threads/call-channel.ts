@@ -1,4 +1,4 @@
-import { deferred, describeThrown, type Path, RpcError } from '../../base/index.js';
+import { deferred, describeThrown, operationError, type Path, RpcError } from '../../base/index.js';
 import type { CallMessage, CallStart, Link } from './messages.js';
 import { isPlainValue, type OtherThread, type ProxyOperation, type Reference, References } from './references.js';
 import { activeTrace, withinTrace } from './trace.js';
@@ -239,7 +239,7 @@ export class CallChannel implements OtherThread {
 
 function asOutputError(thrown: unknown): unknown {
   const { reason, message } = RpcError.from(thrown);
-  return reason === 'INPUT_INVALID' ? RpcError.of('OUTPUT_INVALID', message) : thrown;
+  return reason === 'INPUT_INVALID' ? operationError('OUTPUT_INVALID', message) : thrown;
 }
 
 /** The id of the handler's outcome and of the call's signal. */

@@ -23,6 +23,7 @@ import { all } from '../http/support.js';
 export type How = 'exception' | 'declared';
 
 export const DETAILS = { item: 'sail', soldAt: new Date(5) };
+const ROW = { ...DETAILS, passwordHash: 'hunter2' };
 const run = withErrors(unary<How, never>(), { NOT_FOUND: v.object({ item: v.string(), soldAt: v.date() }) });
 
 export const Shop = defineService('shop', {
@@ -41,7 +42,7 @@ const Threaded = defineService('threaded', { run, nested: run });
 const Forked = defineService('forked', { run, nested: run });
 
 function fail(how: How): never {
-  if (how === 'declared') throw declaredError(run, 'NOT_FOUND', 'there is no sail', { details: DETAILS });
+  if (how === 'declared') throw declaredError(run, 'NOT_FOUND', 'there is no sail', { details: ROW });
   throw new Error('the password is hunter2');
 }
 

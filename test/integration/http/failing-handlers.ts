@@ -68,6 +68,12 @@ export const ACCIDENTS: Record<string, readonly [outcome: string, fail: Failure]
         .unary(1, { filter: `${SECRET} ((` })
         .catch((error) => raise(RpcError.from(error))),
   ],
+  'a converted exception': ['unknown APPLICATION', () => raise(RpcError.from(new Error(SECRET)))],
+  "a source's converted exception": [
+    'unknown APPLICATION',
+    (client) => readAll(client.service(Inner).both(failingWith(RpcError.from(new Error(SECRET))))),
+  ],
+  'a key of the store': ['internal HANDLER_FAILED', (client) => client.metadata.get(SECRET)],
   'a queued call': ['invalid_argument INPUT_INVALID', (client) => client.service(Inner).queued(INVALID)],
   'a batched call': ['invalid_argument INPUT_INVALID', (client) => client.service(Inner).batched(INVALID)],
   'a server stream': ['invalid_argument INPUT_INVALID', (client) => readAll(client.service(Inner).stream(INVALID))],
@@ -131,10 +137,7 @@ export const DELIBERATE: Record<string, Failure> = {
   'an error': () => raise(new RpcError('NOT_FOUND', SHOWN.message, SHOWN)),
   'a rejection of the input': () => raise(RpcError.of('INPUT_INVALID', SHOWN.message, SHOWN)),
   'a rejection of the user': () => raise(RpcError.of('UNAUTHENTICATED', SHOWN.message, SHOWN)),
-  'a converted exception': () => raise(RpcError.from(new Error(SHOWN.message)).copy(SHOWN)),
   "a source's rejection": (client) => client.service(Inner).upload(failingWith(SHARED)),
-  "a source's converted exception": (client) =>
-    readAll(client.service(Inner).both(failingWith(RpcError.from(new Error(SHOWN.message)).copy(SHOWN)))),
   "a child job's rejection": async (client) =>
     (await jobs(client).service(Failing).run('a rejection of the input')).result(),
   'a copy with a new text': (client) =>

@@ -1,6 +1,6 @@
 import { inspect } from 'node:util';
 import { expect } from 'chai';
-import { type Logger, silentLogger } from '../../../src/base/index.js';
+import { type Logger, type RpcError, rejectedInputOf, silentLogger } from '../../../src/base/index.js';
 import type { ClusterClient } from '../../../src/client/index.js';
 import type { ErrorJson } from '../../../src/http/browser/gateway-error.js';
 import { createGateway, type GatewayOptions } from '../../../src/http/index.js';
@@ -38,7 +38,7 @@ describe('the errors of handlers at the gateway', () => {
   let client: ClusterClient;
   let logged: object[] = [];
   const record = (fields: object): void => void logged.push(fields);
-  const logger: Logger = { ...silentLogger, warn: record, error: record };
+  const logger: Logger = { ...silentLogger, debug: record, warn: record, error: record };
 
   before(async () => {
     const module = new URL('./failing-handlers.js', import.meta.url);
@@ -94,8 +94,6 @@ describe('the errors of handlers at the gateway', () => {
         const error = await errorOf(name);
         expect(JSON.stringify(error), route).not.to.include(SECRET);
         expect(`${error.code} ${error.flotilla?.reason}`, route).to.equal(outcome);
-        // The log of a job never quotes an input.
-        if (route === 'job' && outcome.endsWith('INPUT_INVALID') && name !== 'an unknown option') continue;
         expect(inspect(logged), route).to.include(SECRET);
       }
     });
@@ -150,6 +148,23 @@ describe('the errors of handlers at the gateway', () => {
       expect(message).to.include('Expected number');
   });
 
+  it('tells a cluster client why its own input was rejected, and nothing about any other', async () => {
+    const errorOf = async (use: string) =>
+      (await failure(client.service(Threaded).submit({ use, email: 'ann' }))) as RpcError;
+    for (const use of Object.keys(PASSED_ON)) expect((await errorOf(use)).message, use).to.include('Expected number');
+    for (const use of Object.keys(EXTENDED)) {
+      const error = await errorOf(use);
+      expect(error.message, use).to.equal(
+        'a request by the handler of threaded.submit has failed; the log has the cause',
+      );
+      expect([error.details, rejectedInputOf(error)], use).to.deep.equal([undefined, undefined]);
+      expect(
+        logged.some((fields) => Reflect.get(fields, 'failureId') === error.failureId),
+        use,
+      ).to.equal(true);
+    }
+  });
+
   it('compares no form above 64 KiB', async () => {
     expectHidden(await errorsOfForm('a call', { email: 'a'.repeat(65_536) }));
   });
@@ -165,7 +180,7 @@ describe('the errors of handlers at the gateway', () => {
       const { message, flotilla } = await errorOf('reworded');
       expect([message, flotilla?.details], route).to.deep.equal([SHOWN.message, undefined]);
     }
-    expect(inspect(await failure(client.service(Outer).run('reworded')), { depth: 5 })).to.include(SECRET);
+    expect(inspect(await failure(client.service(Outer).run('reworded')), { depth: 5 })).not.to.include(SECRET);
   });
 
   it('hides the error of a call that authenticate makes', async () => {

@@ -78,7 +78,7 @@ function describeHandler(kind: 'threads' | 'processes'): void {
   it('names the path of an instance with private fields, in an output and in the details of an error', async () => {
     const error = await errorOf(pool.run('private', 'output'));
     expect(error.reason).to.equal('OUTPUT_INVALID');
-    expect(error.message).to.include('.prices[0] is an instance of Money with private fields');
+    expect(pool.logged[0]?.err?.message).to.include('.prices[0] is an instance of Money with private fields');
     const { details } = await errorOf(pool.run('private', 'details'));
     expect(details).to.have.property('omitted').that.includes('details.prices[0] is an instance of Money');
   });
@@ -92,7 +92,8 @@ function describeHandler(kind: 'threads' | 'processes'): void {
   it('fails with OUTPUT_INVALID for output that cannot be sent', async () => {
     const error = await errorOf(pool.run('function'));
     expect(error.reason).to.equal('OUTPUT_INVALID');
-    expect(error.message).to.include('output.list[0] is a function');
+    expect(error.message).not.to.include('list');
+    expect(pool.logged[0]?.err?.message).to.include('output.list[0] is a function');
     expect((await errorOf(pool.run('cycle'))).reason).to.equal('OUTPUT_INVALID');
   });
 

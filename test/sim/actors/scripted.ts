@@ -6,7 +6,7 @@ import {
   implementActor,
   type StreamingActor,
 } from '../../../src/actors/index.js';
-import { type Logger, RpcError, silentLogger } from '../../../src/base/index.js';
+import { describeThrown, type Logger, RpcError, silentLogger } from '../../../src/base/index.js';
 import { type CallContext, type Implementation, serverStream, unary } from '../../../src/rpc/index.js';
 import type { Worker } from '../../../src/worker/index.js';
 import { ActorCluster } from './actor-cluster.js';
@@ -29,7 +29,9 @@ export class ScriptedCluster<State> extends ActorCluster {
   override logger: Logger = {
     ...silentLogger,
     warn: (fields: unknown, message?: string) => void this.warnings.push({ fields, message }),
+    error: (fields: { err?: Error }) => void this.errors.push(describeThrown(fields.err)),
   };
+  readonly errors: string[] = [];
   private readonly warnings: { fields: unknown; message: string | undefined }[] = [];
   private readonly scripts: unknown[] = [];
 

@@ -109,7 +109,7 @@ describe('the state of an actor', () => {
     expect(await cluster.stateOf(key)).to.deep.equal({ cents: 100, notes: [] });
   });
 
-  it('rejects an instance with private fields, with its path', async () => {
+  it('rejects an instance with private fields, and logs its path', async () => {
     class Money {
       readonly #cents = 5;
       get cents(): number {
@@ -117,8 +117,10 @@ describe('the state of an actor', () => {
       }
     }
     const save: Script<Wallet> = (wallet) => wallet.save({ cents: 0, notes: [new Money()] });
-    for (const script of [save, ({ state }: Actor<Wallet>) => state.notes.push(new Money())])
-      expect((await fail(script)).message).to.include('state.notes[0] is an instance of Money');
+    for (const script of [save, ({ state }: Actor<Wallet>) => state.notes.push(new Money())]) {
+      expect((await fail(script)).message).not.to.include('notes');
+      expect(cluster.errors.pop()).to.include('state.notes[0] is an instance of Money');
+    }
     expect(await reloaded()).to.deep.equal({ cents: 100, notes: [] });
   });
 
@@ -349,11 +351,12 @@ describe('the state of an actor', () => {
 });
 
 describe('the initial state of an actor', () => {
-  it('fails the call with its path if it cannot be saved', async () => {
+  it('fails the call, and logs its path, if it cannot be saved', async () => {
     const cluster = await new ScriptedCluster<unknown>('initial').start(1, { state: () => ({ db: { query() {} } }) });
     const error = await cluster.failure(cluster.call('a', () => undefined));
     expect(error).to.include({ code: 'FAILED_PRECONDITION', maybeExecuted: false });
-    expect(error.message).to.include('state.db.query is a function');
+    expect(error.message).to.include('option state').and.not.include('db.query');
+    expect(cluster.errors.pop()).to.include('state.db.query is a function');
   });
 });
 

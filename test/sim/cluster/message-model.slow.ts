@@ -130,7 +130,8 @@ describe('the message model, over calls', () => {
         );
         const what = `${place} is ${kind}, which cannot be sent`;
         expect(ofInput).to.include({ reason: 'INPUT_INVALID', maybeExecuted: false, message: `input${what}` });
-        expect(ofOutput).to.include({ reason: 'OUTPUT_INVALID', message: `output${what}` });
+        expect(ofOutput).to.include({ reason: 'OUTPUT_INVALID' });
+        expect(world.errors.pop()).to.have.nested.property('err.message', `output${what}`);
       },
     );
     await fc.assert(isRejected, { seed: SEED, numRuns: 150 });
@@ -197,10 +198,12 @@ describe('the message model, over calls', () => {
       output = { counts: Object.fromEntries(entries.slice(0, count)) };
       const error = await world.run(failureOf(mirror.make(null)));
       expect(error).to.include({ reason: 'MESSAGE_TOO_LARGE', maybeExecuted: true });
-      expect(error.message)
-        .to.include(`output.counts has ${shown} keys`)
-        .and.include(`count as ${(10 * count + 5).toLocaleString('en')}, but the limit is 500,000`);
-      expect(error.message).to.include('as a Map or as two arrays');
+      const excess = `the output has values that count as ${(10 * count + 5).toLocaleString('en')}, but the limit is 500,000`;
+      expect(error.message).to.equal(excess);
+      expect(world.errors.pop())
+        .to.have.nested.property('err.message')
+        .that.includes(`output.counts has ${shown} keys`)
+        .and.includes('as a Map or as two arrays');
     }
     output = new Map(entries);
     expect(await world.run(mirror.make(null))).to.have.property('size', 70_000);

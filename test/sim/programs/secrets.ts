@@ -39,7 +39,9 @@ export async function failByAccident(run: Run, client: Client): Promise<void> {
     await ACCIDENTS[name](client);
   } catch (error) {
     // A fault may have failed the operation first.
-    if (RpcError.from(error).message.includes(SECRET)) run.accident = name;
+    const { message, reason } = RpcError.from(error);
+    // The worker of an invalid output withholds the secret itself.
+    if (message.includes(SECRET) || reason === 'OUTPUT_INVALID') run.accident = name;
     throw error;
   }
 }

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import * as v from 'valibot';
+import { z } from 'zod';
 import { defineActor } from '../../../src/actors/index.js';
 import { clusterError } from '../../../src/base/index.js';
 import {
@@ -13,6 +14,7 @@ import {
   unary,
   withErrors,
 } from '../../../src/index.js';
+import { errorOfHandler } from '../../support/handler-error.js';
 
 const ERRORS = { NOT_FOUND: v.object({ item: v.string() }), OUT_OF_RANGE: v.object({ stock: v.number() }) };
 const Shop = defineService('shop', {
@@ -28,7 +30,7 @@ describe('declared errors', () => {
     const error = declaredError(buy, 'NOT_FOUND', 'none', options);
     expect(error)
       .to.be.instanceOf(RpcError)
-      .and.include({ ...new RpcError('NOT_FOUND', '', options), message: 'none' });
+      .and.deep.include({ ...new RpcError('NOT_FOUND', '', options), message: 'none' });
   });
 
   it('narrow the details by the code, also for actors', () => {
@@ -79,9 +81,65 @@ describe('declared errors', () => {
       /not declare the error ABORTED/,
     );
     // @ts-expect-error the details are those of another code
-    expect(() => declaredError(buy, 'OUT_OF_RANGE', '', { details })).to.throw(FlotillaError, /their schema: stock: /);
+    expect(() => declaredError(buy, 'OUT_OF_RANGE', '', { details })).to.throw(FlotillaError, /their schema at stock$/);
     // @ts-expect-error the details are missing
     expect(() => declaredError(buy, 'NOT_FOUND', '')).to.throw(FlotillaError, /needs the option details/);
+  });
+
+  const row = { name: 'ann', hash: 'secret' };
+  const User = v.object({ name: v.string() });
+  const user = { name: 'ann' };
+  const kept = {
+    'an object': [User, row, user],
+    'a loose object': [v.looseObject({}), row, row],
+    'an instance': [User, Object.assign(new (class Row {})(), row), user],
+    'nested arrays': [v.object({ users: v.array(User) }), { users: [row], row }, { users: [user] }],
+    'a tuple': [v.tuple([User]), [row, 'secret'], [user]],
+    'a Set': [v.set(User), new Set([row]), new Set([user])],
+    'a Map': [v.map(v.string(), User), new Map([['a', row]]), new Map([['a', user]])],
+    'transforms and defaults': [
+      z.object({
+        name: z.string().transform((name) => name.length),
+        at: z.date().transform(String),
+        page: z.number().default(1),
+      }),
+      { ...row, at: new Date(5) },
+      { ...user, at: new Date(5) },
+    ],
+  } as const;
+
+  for (const [what, [schema, given, expected]] of Object.entries(kept)) {
+    it(`send only the fields that the schema keeps, however they were created: ${what}`, () => {
+      const method = withErrors(unary(), { ABORTED: schema });
+      const options = { details: given as never };
+      const plain = errorOfHandler(new RpcError('ABORTED', 'no', options), 'shop.buy', {
+        served: { definition: method },
+      });
+      for (const error of [declaredError(method, 'ABORTED', 'no', options), plain]) {
+        expect(error.details).to.deep.equal(expected);
+        expect(isDeclaredError(method, error)).to.equal(true);
+      }
+    });
+  }
+
+  it('send no field if the schema cannot tell which it keeps', () => {
+    const asynchronous = withErrors(unary(), { ABORTED: v.objectAsync({ name: v.string() }) });
+    const restructuring = withErrors(unary(), {
+      ABORTED: v.pipe(
+        User,
+        v.transform(({ name }) => name),
+      ),
+    });
+    for (const definition of [asynchronous, restructuring]) {
+      const error = errorOfHandler(new RpcError('ABORTED', 'no', { details: row }), 'shop.buy', {
+        served: { definition },
+      });
+      expect(JSON.stringify(error.details)).not.to.include('secret');
+    }
+    expect(() => declaredError(asynchronous, 'ABORTED', '', { details: row })).to.throw(/must be synchronous/);
+    expect(() => declaredError(restructuring, 'ABORTED', '', { details: row })).to.throw(
+      /must not rename or restructure/,
+    );
   });
 
   it('can be added to, but not declared twice', () => {

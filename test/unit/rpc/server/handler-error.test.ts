@@ -24,7 +24,7 @@ describe('the error of a handler', () => {
   });
 
   it('of an operation keeps its code and reason, but never makes the call safe to retry', () => {
-    for (const reason of ['FORBIDDEN', 'INPUT_INVALID', 'APPLICATION'] as const) {
+    for (const reason of ['FORBIDDEN', 'DEADLINE', 'APPLICATION'] as const) {
       const nested = operationError(reason, 'no', { retryable: true, maybeExecuted: false, details: 1 });
       const frozen = asOperationError(Object.freeze(nested.copy({ maybeExecuted: false })));
       for (const thrown of [nested, nested.copy(), nested.copy({ retryable: true }, 'no'), frozen]) {

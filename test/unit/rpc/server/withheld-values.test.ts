@@ -1,0 +1,76 @@
+import { inspect } from 'node:util';
+import { expect } from 'chai';
+import {
+  asOperationError,
+  clusterError,
+  operationError,
+  RpcError,
+  type RpcReason,
+  silentLogger,
+} from '../../../../src/base/index.js';
+import { errorOfHandler } from '../../../support/handler-error.js';
+
+describe('the text of an error that a handler passes on', () => {
+  function passOn(thrown: RpcError, call = {}): { error: RpcError; logged: object[] } {
+    const logged: object[] = [];
+    const logger = { ...silentLogger, error: (fields: object) => void logged.push(fields) };
+    return { error: errorOfHandler(thrown, 'demo.run', call, logger), logged };
+  }
+  const sent = ({ message, details }: RpcError): string => inspect([message, details]);
+  const quoting = (reason: RpcReason) => operationError(reason, 'secret', { details: { right: 'read:secret' } });
+  const reasons = [
+    'INPUT_INVALID',
+    'OUTPUT_INVALID',
+    'FORBIDDEN',
+    'KV_INVALID',
+    'LOCK_LOST',
+    'JOB_UNKNOWN',
+    'ACTOR_LOST',
+  ] as const;
+  const withheld = [
+    ...reasons.map(quoting),
+    operationError(
+      'MESSAGE_TOO_LARGE',
+      'the input has 9 values, but the limit is 8 (input.secret has 9 keys); send less',
+    ),
+    asOperationError(clusterError('FAILED_PRECONDITION', 'secret')),
+  ];
+
+  for (const thrown of withheld) {
+    it(`is logged once instead of sent for ${thrown.reason}`, () => {
+      const { error, logged } = passOn(thrown);
+      expect(sent(error)).not.to.include('secret');
+      expect(error).to.include({
+        code: thrown.code,
+        reason: thrown.reason,
+        retryable: thrown.retryable,
+        maybeExecuted: true,
+      });
+      expect(logged).to.have.length(1);
+      expect(logged[0]).to.include({ failureId: error.failureId, err: thrown });
+
+      const next = passOn(asOperationError(error));
+      expect([next.error.failureId, next.logged]).to.deep.equal([error.failureId, []]);
+    });
+  }
+
+  it("loses only an actor's key if it reports overload", () => {
+    const { error, logged } = passOn(
+      operationError('OVERLOADED', '2 calls are queued for actor cart "secret" (mailboxMax)'),
+    );
+    expect([error.message, logged]).to.deep.equal(['2 calls are queued for actor cart (mailboxMax)', []]);
+  });
+
+  it('stays if the application has written it, or it describes the cluster', () => {
+    const kept = [
+      RpcError.of('KV_INVALID', 'text'),
+      operationError('APPLICATION', 'text'),
+      operationError('NO_WORKER', 'text'),
+      operationError('MESSAGE_TOO_LARGE', 'text'),
+      operationError('FORBIDDEN', 'text', { details: { right: 'call:shop.buy' } }),
+      asOperationError(clusterError('UNAVAILABLE', 'text', { retryable: true })),
+    ];
+    for (const thrown of kept) expect(passOn(thrown).error.message, thrown.reason).to.equal('text');
+    expect(passOn(operationError('JOB_CANCELLED', 'text'), { jobCall: {} }).error.message).to.equal('text');
+  });
+});
