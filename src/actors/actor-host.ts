@@ -15,6 +15,7 @@ import {
   isExemptFromShedding,
   type Service,
   type UntypedHandler,
+  unobserved,
 } from '../rpc/index.js';
 import { type Attachment, grantCommand, type WorkerHost } from '../worker/index.js';
 import type { Activation } from './activation.js';
@@ -154,7 +155,7 @@ export class ActorHost implements Attachment, ShardHost {
       throw this.redirection(number, context);
     }
     const { name, actorsMax } = this.settings;
-    const { fingerprint } = context.peer;
+    const { fingerprint } = unobserved(context.peer);
     if (this.active.size >= actorsMax && !this.active.makeRoomFor(fingerprint)) {
       throw asRejection(RpcError.of('OVERLOADED', `the worker has ${actorsMax} active actors of ${name} (actorsMax)`));
     }

@@ -1,6 +1,6 @@
 import type { Timer } from '../base/index.js';
 import { CHAIN_HEADER } from '../client/index.js';
-import { type CallContext, callOf } from '../rpc/index.js';
+import { type CallContext, callOf, unobserved } from '../rpc/index.js';
 import { Activation, type ActivationHost, type ActivationShard } from './activation.js';
 import type { ActiveActors } from './active-actors.js';
 import type { ActorMethod } from './api.js';
@@ -202,7 +202,8 @@ export class Shard implements ActivationShard {
   private acceptsLateStream(method: ActorMethod, context: CallContext): boolean {
     const { worker, streamDurations } = this.host;
     // The running streams may wait for one that this worker opens.
-    if (context.peer.role === 'worker' && context.peer.id === worker.id) return true;
+    const { role, id } = unobserved(context.peer);
+    if (role === 'worker' && id === worker.id) return true;
     const nowMs = worker.clock.nowMs();
     const isUrgent = this.isTooUrgentToWait(context);
     const remainingMs = context.remainingMs() ?? 0;
@@ -247,7 +248,7 @@ export function isOwnWork(context: CallContext): boolean {
 
 /** A stream of another worker could hold the shard until the drain times out. If that worker drains too, it borrows the shard next. */
 function mayUseBorrowedShard(context: CallContext, holdingMethod: ActorMethod | undefined): boolean {
-  return holdingMethod === undefined ? context.peer.role === 'worker' : isOwnWork(context);
+  return holdingMethod === undefined ? unobserved(context.peer).role === 'worker' : isOwnWork(context);
 }
 
 /** Longer than a client's maximum backoff. */

@@ -16,6 +16,7 @@ import {
   type ServiceClient,
   serviceClient,
   watchSignals,
+  withInheritedHeaders,
   withQueueBudget,
 } from '../rpc/index.js';
 import type { WorkerResult } from './calls/broadcast.js';
@@ -96,7 +97,10 @@ export class ContextClient implements Caller<ClusterCallOptions> {
   async unary(method: MethodRef, input: unknown, options?: ClusterCallOptions): Promise<unknown> {
     const { node } = this;
     const { isCleanup, isSharedPoll } = method.definition;
-    if (isCleanup === true) return await (await node.ready()).unary(method, input, options);
+    if (isCleanup === true) {
+      const headers = withInheritedHeaders({ context: this.context, headers: options?.headers });
+      return await (await node.ready()).unary(method, input, { ...options, headers });
+    }
     // A poll needs no list of workers, and outlasts any failure to connect.
     if (isSharedPoll === true && !node.isReady) node.ready().catch(() => undefined);
     if (isSharedPoll === true || node.isReady) return await node.client.unary(method, input, this.within(options));

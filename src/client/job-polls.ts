@@ -1,5 +1,5 @@
 import { Attempts, type Clock, LIMITS, type RpcCode, RpcError, type Wait } from '../base/index.js';
-import { type CallOptions, type MethodRef, watchSignals } from '../rpc/index.js';
+import { type CallOptions, type MethodRef, watchSignals, withInheritedHeaders } from '../rpc/index.js';
 import { nextTick } from '../system/index.js';
 import type { CallEnvironment } from './calls/environment.js';
 import type { CurrentDirector } from './current-director.js';
@@ -29,7 +29,9 @@ export class JobPolls {
    */
   wait({ jobs: [job] }: PollRequest, options: CallOptions): Promise<readonly Update[]> {
     return new Promise((resolve, reject) => {
-      const waiter = new Waiter(job, resolve, reject);
+      // Handlers share polls, so each job carries the headers that its own request would have.
+      const askedWith = withInheritedHeaders(options);
+      const waiter = new Waiter(askedWith === undefined ? job : { askedWith, ...job }, resolve, reject);
       if (options.signal !== undefined || options.context !== undefined) waiter.watch(this.env.clock, options);
       this.enqueue(waiter);
     });
@@ -100,7 +102,7 @@ export class JobPolls {
 
 /** The request of `flotilla.jobs.wait`. The client does not interpret the jobs. */
 export interface PollRequest {
-  readonly jobs: readonly unknown[];
+  readonly jobs: readonly object[];
 }
 
 interface Update {

@@ -41,8 +41,8 @@ export class JobNames {
         return await directors.change({ ...request, method }, options);
       },
       wait: async ({ jobs }, options) => {
-        const { id, seen } = jobs[0] as WaitRequest['jobs'][number];
-        return [await this.search((method) => nextUpdate(directors, { method, id, seen }, options?.signal))];
+        const job = jobs[0] as WaitRequest['jobs'][number];
+        return [await this.search((method) => nextUpdate(directors, { ...job, method }, options?.signal))];
       },
     };
   }

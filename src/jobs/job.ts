@@ -10,7 +10,7 @@ import {
 import { type JobServiceClient, nextUpdate } from './directors.js';
 import { type JobChildrenOptions, readOptions } from './options.js';
 import { jobFrame } from './protocol/job-frame.js';
-import { fromBytes, type JobRef, type JobUpdate, type StampedRef, unknownJob } from './protocol/messages.js';
+import { type AskedWith, fromBytes, type JobUpdate, type StampedRef, unknownJob } from './protocol/messages.js';
 import { isUnsuccessful, type JobAttempt, type JobError, type JobStatus, originOfStored } from './protocol/status.js';
 
 /**
@@ -80,13 +80,16 @@ export class JobHandle<Out> implements Job<Out> {
   readonly #isDuplicate: boolean | undefined;
   /** Which submission is a parent's child. `undefined` outside a parent. */
   #stamp: string | undefined;
+  /** Set by a submit. The handle from `get` asks with the headers of its handler's call instead. */
+  readonly #askedWith: AskedWith | undefined;
 
-  constructor({ method, id }: JobRef, service: JobServiceClient, stamp?: string, isDuplicate?: boolean) {
+  constructor({ method, id, stamp, askedWith }: StampedRef, service: JobServiceClient, isDuplicate?: boolean) {
     this.method = method;
     this.id = id;
     this.#service = service;
     this.#isDuplicate = isDuplicate;
     this.#stamp = stamp;
+    this.#askedWith = askedWith;
   }
 
   get isDuplicate(): boolean | undefined {
@@ -152,7 +155,8 @@ export class JobHandle<Out> implements Job<Out> {
 
   #ref(): StampedRef {
     const { method, id } = this;
-    return this.#stamp === undefined ? { method, id } : { method, id, stamp: this.#stamp };
+    const [stamp, askedWith] = [this.#stamp, this.#askedWith];
+    return { method, id, ...(stamp !== undefined && { stamp }), ...(askedWith && { askedWith }) };
   }
 
   private change(action: 'cancel' | 'retry' | 'remove', atMs?: number): Promise<JobUpdate> {

@@ -29,7 +29,7 @@ import {
   submissionOf,
 } from './options.js';
 import { JOB_HEADER, parseJobHeader } from './protocol/job-header.js';
-import { areNewIn, idConflict, type ParentRef, type SubmitRequest } from './protocol/messages.js';
+import { idConflict, type ParentRef, type SubmitRequest } from './protocol/messages.js';
 import type { JobQueueStatus, JobSettings, JobStatus } from './protocol/status.js';
 import { changeJobs } from './selection.js';
 
@@ -209,12 +209,16 @@ async function submitJobs(
     // Only the id of a job tells the leader that it has applied a transaction already.
     const idempotent = part.jobs.length === 0 && transaction !== undefined ? false : undefined;
     const reply = await directors.submit(part, { headers, signal, idempotent });
-    const areNew = areNewIn(reply);
+    const { areNew, stamps, otherHeaders } = 'areNew' in reply ? reply : { areNew: reply };
     return part.jobs.map(({ id }, at) => {
       const job = { method: part.method, id };
-      const stamp = 'stamps' in reply ? reply.stamps[at] : undefined;
+      const stamp = stamps?.[at];
       if (stamp === null) throw idConflict(job, 'another input');
-      return new JobHandle(job, directors, stamp, hasIds && areNew[at] === false);
+      return new JobHandle(
+        { ...job, stamp, askedWith: otherHeaders?.[at] ?? {} },
+        directors,
+        hasIds && areNew[at] === false,
+      );
     });
   };
   try {

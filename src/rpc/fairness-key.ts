@@ -1,6 +1,5 @@
 import type { ClusterCallOptions } from './caller.js';
-import { USER_HEADER } from './headers.js';
-import { type PropagatingContext, withPropagatedHeaders } from './propagation.js';
+import { type PropagatingContext, withInheritedHeaders } from './propagation.js';
 import type { CallContext } from './service.js';
 
 /** The header that carries the fairness key of a call. Handlers see it as `context.fairnessKey`. */
@@ -22,8 +21,6 @@ export function fairnessKeyOf(method: string, options: ClusterCallOptions | unde
 /** The headers of a call as they are sent: with its key, and those that it inherits from its context. */
 export function headersWithKey(method: string, options: ClusterCallOptions): ClusterCallOptions['headers'] {
   const key = fairnessKeyOf(method, options);
-  const user = options.context?.headers?.[USER_HEADER];
-  const given = withPropagatedHeaders(options.context, options.headers);
-  const headers = user === undefined ? given : { [USER_HEADER]: user, ...given };
+  const headers = withInheritedHeaders(options);
   return key === NO_KEY ? headers : Object.assign({}, headers, { [FAIRNESS_HEADER]: key });
 }

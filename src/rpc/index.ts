@@ -74,7 +74,7 @@ export { CallGroup, CallGroups } from './overload/call-groups.js';
 export { expiredError, isQueueTimeout, isShed, shedError } from './overload/errors.js';
 export { hasWaited, isExemptFromShedding, type TimedCall } from './overload/load-shedder.js';
 export { isThenable, PendingAnswer } from './pending-answer.js';
-export { type PropagatingContext, withPropagatedHeaders } from './propagation.js';
+export { type PropagatingContext, withInheritedHeaders, withPropagatedHeaders } from './propagation.js';
 export { QueueBudget } from './queue-budget.js';
 export { type BackoffOptions, backoffMs, RetryBudget } from './retry.js';
 export { RootContext } from './server/async-context.js';

@@ -2,6 +2,7 @@
  * The headers that follow a call into the calls and jobs of its handler (`rpc.propagateHeaders`). They travel only with the
  * context, never with the async context, so work that several calls share cannot get those of one of them.
  */
+import { USER_HEADER } from './headers.js';
 import type { CallContext, Headers } from './service.js';
 
 /** The context of a batch or of a test has no names, and so passes nothing on. */
@@ -26,6 +27,16 @@ export function withPropagatedHeaders(
     propagated[name] = value;
   }
   return propagated === undefined ? explicit : Object.assign(propagated, explicit);
+}
+
+/** Like {@link withPropagatedHeaders}, but also passes on the user of a gateway. */
+export function withInheritedHeaders(options: {
+  readonly context?: PropagatingContext | undefined;
+  readonly headers?: Headers | undefined;
+}): Headers | undefined {
+  const user = options.context?.headers?.[USER_HEADER];
+  const given = withPropagatedHeaders(options.context, options.headers);
+  return user === undefined ? given : { [USER_HEADER]: user, ...given };
 }
 
 function hasHeader(headers: Headers | undefined, name: string): boolean {

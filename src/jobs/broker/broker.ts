@@ -161,12 +161,15 @@ export class JobBroker {
     const { queries, submissions } = this;
     if (operation === 'submit') return submissions.submit(input, peer, headers);
     if (operation === 'wait') return queries.wait(input, peer, signal);
-    if (operation === 'get') return queries.get(input, peer);
-    if (operation === 'list') return queries.list(input, peer, signal);
-    if (operation === 'children') return queries.children(input, peer, signal);
+    if (operation === 'get') return queries.get({ askedWith: headers, ...input }, peer);
+    if (operation === 'list') return queries.list({ askedWith: headers, ...input }, peer, signal);
+    if (operation === 'children') return queries.children({ askedWith: headers, ...input }, peer, signal);
     if (operation === 'change' || operation === 'configure') this.table.copies.admit(input);
-    if (operation === 'change') return this.changes.apply(input, peer).then(() => queries.brief(input, peer));
-    if (operation !== 'configure') return queries.queues(peer);
+    if (operation === 'change') {
+      const request = { askedWith: headers, ...input };
+      return this.changes.apply(request, peer).then(() => queries.brief(request, peer));
+    }
+    if (operation !== 'configure') return queries.queues(peer, headers);
     this.quota.checkWrite();
     const queue = submissions.queueOf(input.method, peer);
     this.table.configure(queue, input.settings, peer.may(ADMINISTER) ? undefined : toSubmitter(peer));

@@ -4,7 +4,7 @@ import type { ChangeRequest } from '../protocol/messages.js';
 import { hasEnded, isUnsuccessful } from '../protocol/status.js';
 import type { Claims } from './claims.js';
 import type { Families } from './families.js';
-import { restartedBy } from './job-access.js';
+import { checkUser, restartedBy } from './job-access.js';
 import type { JobGuard } from './job-guard.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobQuota } from './job-quota.js';
@@ -28,7 +28,7 @@ export class Changes {
     this.guard = guard;
   }
 
-  /** Does nothing if the job's state does not allow the action. @throws RpcError `FORBIDDEN`, `DISK_FULL`, `KV_FULL` */
+  /** Does nothing if the job's state does not allow the action. @throws RpcError `FORBIDDEN`, `JOB_ID_CONFLICT`, `DISK_FULL`, `KV_FULL` */
   async apply(request: ChangeRequest, peer: CallPeer): Promise<void> {
     const { table } = this;
     const { action } = request;
@@ -37,6 +37,7 @@ export class Changes {
     const record = this.claims.recordOf(entry);
     const missing = this.guard.missingToChange(entry, record, peer);
     if (missing !== undefined) peer.demand(missing);
+    checkUser(request, { ...record, reads: entry.queue.permissions.readsOf(record, entry.state) });
     if (action !== 'remove' || table.children.has(entry)) this.quota.checkWrite();
 
     if (action !== 'retry' && !hasEnded(entry.state)) this.claims.cancel(entry, 'the job was cancelled');

@@ -1,13 +1,12 @@
-import { isDeepStrictEqual } from 'node:util';
-import type { CallPeer, Headers } from '../../rpc/index.js';
-import { idConflict } from '../protocol/messages.js';
+import type { CallPeer } from '../../rpc/index.js';
+import { type AskedWith, idConflict } from '../protocol/messages.js';
 import { hasEnded } from '../protocol/status.js';
 import { isNeeded } from './child-index.js';
 import type { Claims } from './claims.js';
 import type { BrokerDependencies } from './dependencies.js';
 import type { ParentAttempt } from './families.js';
 import { type InputMatch, isSameInput, matchInput } from './input-digest.js';
-import { restartedBy } from './job-access.js';
+import { isForAnother, restartedBy } from './job-access.js';
 import type { JobGuard } from './job-guard.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobTable } from './job-table.js';
@@ -30,11 +29,13 @@ export interface Duplicate {
   readonly input: Uint8Array;
   /** Whether the id alone names the work. */
   readonly isById: boolean;
+  /** The headers in which the submit differs from the job. */
+  readonly otherHeaders: AskedWith | undefined;
 }
 
 /**
  * Decides what a submit gets if its id exists: the existing job if that has the same input or if the id alone names the work, and
- * otherwise a conflict. Headers do not count, because a repeated submit has another trace or request id.
+ * otherwise a conflict. The caller and the headers count only if the job's handler has read them.
  */
 export class Duplicates {
   private readonly deps: BrokerDependencies;
@@ -49,17 +50,19 @@ export class Duplicates {
     this.guard = guard;
   }
 
-  /** Changes nothing. @param headers those of the submit @throws RpcError `JOB_ID_CONFLICT` */
+  /** Changes nothing. @throws RpcError `JOB_ID_CONFLICT` */
   decide(
-    { job, input, isById }: Duplicate,
+    { job, input, isById, otherHeaders }: Duplicate,
     attempt: ParentAttempt | undefined,
     peer: CallPeer,
-    headers: Headers | undefined,
   ): 'use' | 'replace' {
     const record = this.claims.recordOf(job);
     const match = this.matchInput(job, record, input);
     if (!isById && attempt !== undefined && this.isReplaceable(job, record, attempt, peer))
-      return match === 'identical' && haveSameHeaders(record.headers, headers) ? 'use' : 'replace';
+      return match === 'identical' && otherHeaders === undefined ? 'use' : 'replace';
+    // First, so that the error does not confirm a guess of another caller's input.
+    if (!isById && isForAnother(record, peer, otherHeaders))
+      throw idConflict(job, 'another caller, on whom its result depends');
     if (isSameInput(match)) return 'use';
     const isOwn = attempt === undefined ? submitterOf(record) === nameOf(peer) : attempt.parent.children.has(job);
     // Job records 1 and 2 have no digest. Their submitter must still be able to repeat its submit.
@@ -73,14 +76,16 @@ export class Duplicates {
   /** Makes the job a child of the parent, so that it is kept for that parent and can use its slot. */
   link(duplicate: Duplicate, attempt: ParentAttempt, peer: CallPeer): void {
     const { table } = this;
-    const { job, input, isById } = duplicate;
+    const { job, input, isById, otherHeaders } = duplicate;
     const { parent, link, account } = attempt;
     // Jobs in a cycle would keep each other forever.
     if (attempt.descendsFrom(job)) return;
     const record = this.claims.recordOf(job);
-    // A parent that does not know the job's input must not open the job to the readers of its own root.
+    // A parent that does not know the job's input, or would take over another user's job, must not open it to its own root.
     const isBlind =
-      table.families.isSharedBlindly(job, parent) || (isById && !isSameInput(this.matchInput(job, record, input)));
+      table.families.isSharedBlindly(job, parent) ||
+      (otherHeaders !== undefined && isLeftover(job, record, attempt)) ||
+      (isById && !isSameInput(this.matchInput(job, record, input)));
     if (!isBlind && job.state === 'succeeded' && isLeftover(job, record, attempt) && mayChange(job, record, peer)) {
       table.transfer(job, record, link);
       table.families.setParent(job, parent, link);
@@ -95,12 +100,13 @@ export class Duplicates {
   }
 
   /** A retried parent must not just meet its child's old failure. */
-  restart(job: JobEntry, attempt: ParentAttempt, peer: CallPeer): void {
+  restart({ job, otherHeaders }: Duplicate, attempt: ParentAttempt, peer: CallPeer): void {
     const { parent, link } = attempt;
     if (!parent.children.has(job) || !hasEnded(job.state) || job.state === 'succeeded') return;
     const record = this.table.read(job);
     // An interrupted job may be half done, or crash workers, so somebody has to check it first.
     if (record.state === 'interrupted' || !mayChange(job, record, peer)) return;
+    if (isForAnother(record, peer, otherHeaders)) return;
     const changes = restartedBy(peer, record, this.wallMs(), true);
     if (record.parent !== undefined && hasParentWithId(job, record, attempt)) {
       if (!startsAgain(record, record.parent, link)) return;
@@ -203,10 +209,4 @@ function isLeftover(job: JobEntry, record: JobRecord, attempt: ParentAttempt): b
 
 function isOrphan({ asChild }: JobEntry): boolean {
   return asChild?.parent?.job === undefined;
-}
-
-/** Ignores the trace context, which differs for each submit. */
-function haveSameHeaders(a: Headers | undefined, b: Headers | undefined): boolean {
-  const trace = { traceparent: '', tracestate: '' };
-  return isDeepStrictEqual({ ...a, ...trace }, { ...b, ...trace });
 }

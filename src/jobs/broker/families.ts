@@ -1,5 +1,6 @@
 import { type Clock, clusterError, LIMITS, RpcError, WorkSlices } from '../../base/index.js';
 import type { CallPeer } from '../../rpc/index.js';
+import { isPersonal } from '../protocol/caller-reads.js';
 import type { ParentRef } from '../protocol/messages.js';
 import { hasEnded } from '../protocol/status.js';
 import { lineageOf, type Parent } from './child-index.js';
@@ -110,7 +111,10 @@ export class Families {
     for (const parent of child.asChild?.parents ?? []) {
       if (!cancelled.has(parent) && !isCancelled(parent)) return false;
     }
-    return this.claims.recordOf(child).parent !== undefined;
+    const record = this.claims.recordOf(child);
+    // A parent that has only waited for somebody's personal job does not own it.
+    if (record.parent?.isAdopted === true) return !isPersonal(child.queue.permissions.readsOf(record, child.state));
+    return record.parent !== undefined;
   }
 }
 

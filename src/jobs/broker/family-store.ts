@@ -224,10 +224,10 @@ function refersTo({ stamp, sinceMs }: StoredParent, parent: Submission): boolean
   return stamp === undefined ? sinceMs >= parent.submittedAtMs : stamp === stampOf(parent);
 }
 
-function protectionOf({ method }: JobRef, { submitter, permissions }: JobRecord): Protection {
+function protectionOf({ method }: JobRef, { submitter, permissions, reads }: JobRecord): Protection {
   // A decoded fingerprint is a view of the whole record.
   const [role, id, fingerprint, ...rest] = submitter;
-  return { method, submitter: [role, id, Uint8Array.from(fingerprint), ...rest], permissions };
+  return { method, submitter: [role, id, Uint8Array.from(fingerprint), ...rest], permissions, reads };
 }
 
 function deletedParentKey({ submission }: Parent): string {

@@ -1,27 +1,74 @@
 /**
  * What a client that may call a method may see of its jobs, and do with them. A job gives no client what its direct call
- * would be refused, so the permissions that the handler has checked also protect the job.
+ * would be refused, so the permissions that the handler has checked also protect the job. If the handler has looked at its
+ * caller, the job is personal: it belongs to that caller alone.
  */
-import { isPublicReason, loggedFailureOf, Tally } from '../../base/index.js';
-import { type CallPeer, USER_HEADER } from '../../rpc/index.js';
-import { type JobRef, toSubmitter } from '../protocol/messages.js';
+import { isPublicReason, loggedFailureOf, RpcError, Tally } from '../../base/index.js';
+import { type CallPeer, type Headers, mayNameCaller, USER_HEADER } from '../../rpc/index.js';
+import { type CallerReads, includesHeader, isPersonal, withReads } from '../protocol/caller-reads.js';
+import { type AskedWith, type JobRef, type StampedRef, toSubmitter } from '../protocol/messages.js';
 import { ADMINISTER, UNLISTED_PERMISSIONS } from '../protocol/permissions.js';
 import { type JobAttempt, type JobError, type JobState, type JobStatus, withoutInput } from '../protocol/status.js';
 import { type JobRecord, nameOf, submitterOf } from './record.js';
 
-type ProtectedJob = Pick<JobRecord, 'submitter' | 'permissions'>;
+type ProtectedJob = Pick<JobRecord, 'submitter' | 'permissions' | 'reads'>;
 
 /** Whether the peer has submitted the job, or is an administrator. */
 export function mayInvestigate(record: ProtectedJob, peer: CallPeer): boolean {
   return submitterOf(record) === nameOf(peer) || peer.may(ADMINISTER);
 }
 
-/** A permission that the job's handler has checked, and that the peer lacks. */
-export function missingPermission(record: ProtectedJob, peer: CallPeer): string | undefined {
-  const { permissions } = record;
-  if (permissions === undefined || peer.may(ADMINISTER)) return undefined;
+/** All workers count as one, because any of them may run the next call or attempt of the handler that has submitted the job. */
+function hasAskedFor(record: ProtectedJob, peer: CallPeer): boolean {
+  return submitterOf(record) === nameOf(peer) || (record.submitter[0] === 'worker' && peer.role === 'worker');
+}
+
+/**
+ * A permission that the job requires, and that the peer lacks.
+ *
+ * @param root of a child, whose submitter has asked for the whole family
+ */
+export function missingPermission(record: ProtectedJob, peer: CallPeer, root = record): string | undefined {
+  const { permissions = [], reads } = record;
+  if (peer.may(ADMINISTER)) return undefined;
+  if (isPersonal(reads) && !hasAskedFor(record, peer) && !hasAskedFor(root, peer)) return ADMINISTER;
   if (permissions.includes(UNLISTED_PERMISSIONS)) return mayInvestigate(record, peer) ? undefined : ADMINISTER;
   return permissions.find((permission) => !peer.may(permission));
+}
+
+/** The headers in which a submit differs from the job with its id, or `undefined` if there are none. */
+export function otherHeaders({ headers }: Pick<JobRecord, 'headers'>, own: Headers | undefined): AskedWith | undefined {
+  const names = Object.keys({ ...headers, ...own }).filter(
+    (name) => mayNameCaller(name) && headers?.[name] !== own?.[name],
+  );
+  return names.length === 0 ? undefined : Object.fromEntries(names.map((name) => [name, null]));
+}
+
+/**
+ * Separates the users of one client, such as a gateway. That client is trusted to say for whom it asks, as it is in a direct call.
+ * A job without the header was submitted for no particular user, so only a submit that differs from it is excluded.
+ */
+export function isForOtherUser(
+  { headers, reads }: Pick<JobRecord, 'headers' | 'reads'>,
+  askedWith: AskedWith | undefined,
+): boolean {
+  if (reads === undefined || askedWith === undefined) return false;
+  return Object.entries(askedWith).some(([name, value]) => {
+    const differs = value === null || value !== (headers?.[name] ?? value);
+    return differs && mayNameCaller(name) && includesHeader(reads, name);
+  });
+}
+
+/** @throws RpcError `JOB_ID_CONFLICT` if the job depends on a header in which the request's user differs */
+export function checkUser(ref: StampedRef, record: Pick<JobRecord, 'headers' | 'reads'>): void {
+  if (!isForOtherUser(record, ref.askedWith)) return;
+  const problem = `the job ${JSON.stringify(ref.id)} of ${ref.method} has other values in headers that its handler reads`;
+  throw RpcError.of('JOB_ID_CONFLICT', `${problem}: put the user or tenant into the id`, { details: { id: ref.id } });
+}
+
+/** Whether a job is known to depend on a caller other than that of a submit with its id. */
+export function isForAnother(record: JobRecord, peer: CallPeer, askedWith: AskedWith | undefined): boolean {
+  return (isPersonal(record.reads) && !hasAskedFor(record, peer)) || isForOtherUser(record, askedWith);
 }
 
 /** The changes that start an ended job again. Another client's request must not borrow the submitter's permissions. */
@@ -68,12 +115,22 @@ export function attemptsFor(peer: CallPeer, record: JobRecord): JobAttempt[] | u
 
 /**
  * Predicts what the handler of a method will check for a job that has not run yet: the permissions that it has checked for
- * every kept success of the same submitter.
+ * every kept success of the same submitter, and whatever it has read about the caller of any job.
  */
 export class UsualPermissions {
   private readonly successes = new Tally();
   /** By submitter: the number of its successes with each permission. */
   private readonly checks = new Map<string, Tally>();
+  private reads: CallerReads;
+
+  noteReads({ reads }: JobRecord): void {
+    this.reads = withReads(this.reads, reads);
+  }
+
+  /** What the handler has read about the job's caller, or may still read. */
+  readsOf({ reads }: ProtectedJob, state: JobState): CallerReads {
+    return state === 'succeeded' ? reads : withReads(this.reads, reads);
+  }
 
   /** Counts a succeeded job that is added (1) or removed (-1). */
   count(record: JobRecord, by: 1 | -1): void {
@@ -88,9 +145,14 @@ export class UsualPermissions {
   }
 
   /** Like {@link missingPermission}, for a peer that wants to change the job. */
-  missingForChange(record: ProtectedJob, peer: CallPeer): string | undefined {
+  missingForChange(
+    record: ProtectedJob & Pick<JobRecord, 'state'>,
+    peer: CallPeer,
+    root?: ProtectedJob,
+  ): string | undefined {
     if (mayInvestigate(record, peer)) return undefined;
-    return missingPermission({ ...record, permissions: record.permissions ?? this.of(submitterOf(record)) }, peer);
+    const permissions = record.permissions ?? this.of(submitterOf(record));
+    return missingPermission({ ...record, permissions, reads: this.readsOf(record, record.state) }, peer, root);
   }
 
   private of(submitter: string): string[] {

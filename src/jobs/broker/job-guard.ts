@@ -17,7 +17,7 @@ export class JobGuard {
   }
 
   missingToRead(job: JobEntry, record: JobRecord, peer: CallPeer): string | undefined {
-    return missingPermission(record, peer) ?? this.missingToReadFamily(job, record, peer);
+    return missingPermission(record, peer, rootOf(job)) ?? this.missingToReadFamily(job, record, peer);
   }
 
   /** The result of a shared child is part of each family that knows its input, so one of them is enough. */
@@ -35,7 +35,7 @@ export class JobGuard {
 
   /** Changing a shared child affects all parents that still need it. */
   missingToChange(job: JobEntry, record: JobRecord, peer: CallPeer): string | undefined {
-    const own = job.queue.permissions.missingForChange(record, peer);
+    const own = job.queue.permissions.missingForChange(record, peer, rootOf(job));
     if (own !== undefined || job.asChild === undefined || runsFamily(record, peer)) return own;
     for (const parent of job.asChild.parents) {
       if (!parent.isOpen && parent !== job.asChild.protector) continue;
@@ -46,9 +46,13 @@ export class JobGuard {
   }
 }
 
+function rootOf(job: JobEntry): Protection | undefined {
+  return job.asChild?.protector?.root.protection;
+}
+
 /** @param job `undefined` if the root was deleted, so that there are no further checks to predict */
 function missingToChangeRoot(job: JobEntry | undefined, root: Protection, peer: CallPeer): string | undefined {
-  if (job !== undefined) return job.queue.permissions.missingForChange(root, peer);
+  if (job !== undefined) return job.queue.permissions.missingForChange({ ...root, state: job.state }, peer);
   return mayInvestigate(root, peer) ? undefined : missingPermission(root, peer);
 }
 

@@ -80,6 +80,7 @@ export class JobQueue {
     const { fairnessKey: key, filter = '', priority = 'normal', isSerial = false } = record.policy;
     entry.state = state;
     this.hasHadSerialJobs ||= isSerial;
+    this.permissions.noteReads(record);
     if (hasEnded(state)) this.retention.add(entry, atMs);
     else entry.time = this.heapOf(state)?.add(atMs, entry);
     this.count(entry, record, 1);

@@ -1,6 +1,7 @@
 import { type Clock, deferred, KeyedSemaphore, pause, RpcError, waitAtMost } from '../../base/index.js';
 import type { CallPeer } from '../../rpc/index.js';
 import {
+  type AskedWith,
   BATCH_BYTES,
   type ChildrenRequest,
   type GetRequest,
@@ -16,7 +17,7 @@ import {
 import { ADMINISTER } from '../protocol/permissions.js';
 import { hasEnded, type JobQueueStatus, type JobStatus } from '../protocol/status.js';
 import type { Claims } from './claims.js';
-import { attemptsFor, mayInvestigate, statusFor, summaryFor } from './job-access.js';
+import { attemptsFor, checkUser, isForOtherUser, mayInvestigate, statusFor, summaryFor } from './job-access.js';
 import type { JobGuard } from './job-guard.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobTable } from './job-table.js';
@@ -60,7 +61,7 @@ export class Queries {
   /** The reply to a change. */
   brief(ref: StampedRef, peer: CallPeer): JobUpdate {
     const entry = this.table.findStamped(ref);
-    return { at: 0, status: entry && this.summary(entry, peer) };
+    return { at: 0, status: entry && this.summary(entry, peer, ref.askedWith) };
   }
 
   /** A job without `seen` has news only when it has ended. */
@@ -91,25 +92,35 @@ export class Queries {
     return updates;
   }
 
-  list(request: ListRequest, peer: CallPeer, signal?: AbortSignal): Promise<JobStatus[]> {
-    const { method, state, fairnessKey, after = 0, limit } = request;
+  list(
+    request: ListRequest & Pick<StampedRef, 'askedWith'>,
+    peer: CallPeer,
+    signal?: AbortSignal,
+  ): Promise<JobStatus[]> {
+    const { method, state, fairnessKey, after = 0, limit, askedWith } = request;
     const matches = (entry: JobEntry): boolean =>
       entry.sequence > after &&
       (state === undefined || entry.state === state) &&
       (fairnessKey === undefined || entry.fairnessKey === fairnessKey);
-    return this.page({ jobs: this.table.queues.get(method)?.entries.values(), matches, limit }, peer, signal);
+    return this.page(
+      { jobs: this.table.queues.get(method)?.entries.values(), matches, limit, askedWith },
+      peer,
+      signal,
+    );
   }
 
   /** @throws RpcError `FORBIDDEN`, `JOB_UNKNOWN` */
   children(request: ChildrenRequest, peer: CallPeer, signal?: AbortSignal): Promise<JobStatus[]> {
-    const { state, after, limit } = request;
+    const { state, after, limit, askedWith } = request;
     const parent = this.table.findStamped(request);
     if (parent === undefined) throw unknownJob(request);
-    const missing = this.guard.missingToRead(parent, this.claims.recordOf(parent), peer);
+    const record = this.claims.recordOf(parent);
+    const missing = this.guard.missingToRead(parent, record, peer);
     if (missing !== undefined) peer.demand(missing);
+    checkUser(request, record);
     const matches = (entry: JobEntry): boolean =>
       (after === undefined || compare(entry, after) > 0) && (state === undefined || entry.state === state);
-    return this.page({ jobs: parent.asParent?.children, matches, limit }, peer, signal);
+    return this.page({ jobs: parent.asParent?.children, matches, limit, askedWith }, peer, signal);
   }
 
   /** Each certificate has one scan at a time. */
@@ -122,7 +133,10 @@ export class Queries {
   }
 
   /** Visits all the jobs, and yields to the event loop on the way. */
-  private async scan({ jobs = [], matches, limit = LIST_LIMIT_DEFAULT }: Scan, peer: CallPeer): Promise<JobStatus[]> {
+  private async scan(
+    { jobs = [], matches, limit = LIST_LIMIT_DEFAULT, askedWith }: Scan,
+    peer: CallPeer,
+  ): Promise<JobStatus[]> {
     const first = (entries: JobEntry[]): JobEntry[] => entries.sort(compare).slice(0, limit);
     let found: JobEntry[] = [];
     let visited = 0;
@@ -135,11 +149,11 @@ export class Queries {
       await pause(this.clock, 0);
     }
     return first(found.filter((entry) => this.table.find(entry) === entry && matches(entry))).map((entry) =>
-      this.summary(entry, peer, true),
+      this.summary(entry, peer, askedWith, true),
     );
   }
 
-  queues(peer: CallPeer): JobQueueStatus[] {
+  queues(peer: CallPeer, askedWith: AskedWith): JobQueueStatus[] {
     return [...this.table.queues.values()]
       .filter(({ method }) => peer.may(`call:${method}`))
       .sort((a, b) => (a.method < b.method ? -1 : 1))
@@ -148,7 +162,7 @@ export class Queries {
         ...settings,
         counts: { ...counts },
         bytes,
-        failures: failures.map((entry) => this.summary(entry, peer)),
+        failures: failures.map((entry) => this.summary(entry, peer, askedWith)),
       }));
   }
 
@@ -159,6 +173,7 @@ export class Queries {
     const record = this.claims.recordOf(entry);
     const lacks = this.guard.missingToRead(entry, record, peer);
     if (lacks !== undefined) return { at, lacks };
+    checkUser(ref, record);
     if (isBrief && entry.state === 'succeeded') return { at, output: this.table.messageOf(entry, record) };
     const status = statusFor(peer, entry, record);
     if (entry.state === 'succeeded') return { at, status, output: this.table.messageOf(entry, record) };
@@ -171,8 +186,15 @@ export class Queries {
     if (entry?.asChild !== undefined) entry.asChild.isResultRead = entry.state === 'succeeded';
   }
 
-  private summary(entry: JobEntry, peer: CallPeer, quotesOwnInput = false): JobStatus {
+  private summary(
+    entry: JobEntry,
+    peer: CallPeer,
+    askedWith: AskedWith | undefined,
+    quotesOwnInput = false,
+  ): JobStatus {
     const record = this.claims.recordOf(entry);
+    if (isForOtherUser(record, askedWith))
+      return summaryFor(peer, entry, { ...record, error: undefined }, undefined, false);
     // A parent's children may have methods that the peer cannot call.
     const call = `call:${entry.method}`;
     const missing = peer.may(call) ? this.guard.missingToRead(entry, record, peer) : call;
@@ -184,6 +206,7 @@ interface Scan {
   readonly jobs: Iterable<JobEntry> | undefined;
   readonly matches: (entry: JobEntry) => boolean;
   readonly limit: number | undefined;
+  readonly askedWith: AskedWith | undefined;
 }
 
 /** The order of lists. */

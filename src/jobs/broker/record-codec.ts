@@ -9,7 +9,7 @@ import { fromBytes, type JobPolicy, type Submitter, toBytes } from '../protocol/
 import { ATTEMPT_OUTCOMES, JOB_STATES, type JobAttempt, type JobError, type JobState } from '../protocol/status.js';
 import type { JobRecord, StoredAttempt, StoredClaim, StoredParent, StoredRestart } from './record.js';
 
-export const RECORD_FORMAT = 3;
+export const RECORD_FORMAT = 4;
 
 export function encodeRecord(record: JobRecord): Uint8Array {
   const fields: RecordFields = [
@@ -36,10 +36,11 @@ export function encodeRecord(record: JobRecord): Uint8Array {
     record.isOverQuota || null,
     record.workerLosses === record.losses ? null : record.workerLosses,
   ];
-  const { inputDigest, formerParent, trial, batchSizeMax } = record;
-  if ((inputDigest ?? formerParent ?? trial ?? batchSizeMax) !== undefined) {
-    fields.push(RECORD_FORMAT, inputDigest ?? null, formerParent ?? null, trial ?? null, batchSizeMax ?? null);
+  const { inputDigest, formerParent, trial, batchSizeMax, reads } = record;
+  if ((inputDigest ?? formerParent ?? trial ?? batchSizeMax ?? reads) !== undefined) {
+    fields.push(3, inputDigest ?? null, formerParent ?? null, trial ?? null, batchSizeMax ?? null);
   }
+  if (reads !== undefined) fields.push(RECORD_FORMAT, reads);
   // Most jobs have the defaults in the last fields.
   while (fields.at(-1) === null) fields.pop();
   return toBytes(fields, 'job');
@@ -70,11 +71,13 @@ export function decodeRecord(bytes: Uint8Array): JobRecord {
     isUnbatched,
     isOverQuota,
     workerLosses,
-    _appendedFormat,
+    _format3,
     inputDigest,
     formerParent,
     trial,
     batchSizeMax,
+    _format4,
+    reads,
   ] = fromBytes(bytes) as RecordFields;
   if (format > RECORD_FORMAT) throw unsupportedFormat('a job record', format, RECORD_FORMAT);
   return {
@@ -94,6 +97,7 @@ export function decodeRecord(bytes: Uint8Array): JobRecord {
     error: error ?? undefined,
     attempts: attempts?.map(decodeAttempt) ?? [],
     permissions: permissions ?? undefined,
+    reads,
     requestId: requestId ?? undefined,
     transactionDigest: transactionDigest ?? undefined,
     parent: parent ?? undefined,
@@ -154,11 +158,14 @@ type RecordFields = [
   isOverQuota?: true | null,
   workerLosses?: number | null,
   // Format 2 ends here.
-  appendedFormat?: number,
+  format3?: number,
   inputDigest?: string | null,
   formerParent?: StoredParent | null,
   trial?: JobRecord['trial'] | null,
   batchSizeMax?: number | null,
+  // Format 3 ends here.
+  format4?: number,
+  reads?: readonly string[],
 ];
 
 type ClaimFields = readonly [token: string, link: string, worker: string, isIdempotent: boolean];

@@ -15,6 +15,7 @@
 import type { PeerIdentity } from '../../base/index.js';
 import { JOB_KEYS, keyOfText } from '../../metadata/index.js';
 import { type Headers, USER_HEADER } from '../../rpc/index.js';
+import type { CallerReads } from '../protocol/caller-reads.js';
 import type { JobPolicy, JobRef, Submitter } from '../protocol/messages.js';
 import type { JobAttempt, JobError, JobState } from '../protocol/status.js';
 
@@ -44,6 +45,8 @@ export interface JobRecord {
   attempts: readonly StoredAttempt[];
   /** The permissions that its handler has checked, and that were granted. */
   permissions: readonly string[] | undefined;
+  /** What its handler has read about its caller. */
+  reads?: CallerReads;
   /** See `SubmitRequest.requestId`. */
   readonly requestId: number | undefined;
   /** Identifies the transaction that was committed with the job. */
@@ -110,7 +113,7 @@ export interface Submission extends JobRef {
 }
 
 /** What decides who may read and change a job. */
-export interface Protection extends Pick<JobRecord, 'submitter' | 'permissions'> {
+export interface Protection extends Pick<JobRecord, 'submitter' | 'permissions' | 'reads'> {
   readonly method: string;
 }
 

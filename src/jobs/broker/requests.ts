@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { isFailureId, isNodeId, LIMITS, RPC_CODES, RpcError } from '../../base/index.js';
+import { isFailureId, isNodeId, isRecord, LIMITS, RPC_CODES, RpcError } from '../../base/index.js';
 import type { InputOf } from '../../rpc/index.js';
 import { detailsBytes, type JobOperation, type JobService } from '../protocol/messages.js';
 import { JOB_PRIORITIES, JOB_STATES } from '../protocol/status.js';
@@ -89,11 +89,13 @@ const error = v.object({
 
 const permissions = v.optional(list(text(LIMITS.jobPermissionCharsMax), LIMITS.jobPermissionsMax));
 
+const check = { token, permissions, reads: permissions };
+const askedWith = v.optional(v.custom(isRecord, 'must be an object'));
+
 const report = v.variant('type', [
-  v.object({ token, permissions, type: v.picklist(['succeeded', 'progress']), output: message }),
+  v.object({ ...check, type: v.picklist(['succeeded', 'progress']), output: message }),
   v.object({
-    token,
-    permissions,
+    ...check,
     type: v.literal('failed'),
     error,
     retryable: v.boolean(),
@@ -104,7 +106,7 @@ const report = v.variant('type', [
     isShared: v.optional(v.boolean()),
     batchSize: v.optional(number(1, Number.MAX_SAFE_INTEGER, true)),
   }),
-  v.object({ token, permissions, type: v.picklist(['aborted', 'lost']), why: text(LIMITS.jobErrorCharsMax) }),
+  v.object({ ...check, type: v.picklist(['aborted', 'lost']), why: text(LIMITS.jobErrorCharsMax) }),
   v.object({ token, type: v.picklist(['busy', 'declined']), owner: v.optional(token) }),
 ]);
 
@@ -125,11 +127,11 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
   wait: v.object({
     isBrief: v.optional(v.boolean()),
     jobs: list(
-      v.object({ method: v.string(), id: v.string(), seen: v.optional(token), stamp: v.optional(token) }),
+      v.object({ method: v.string(), id: v.string(), seen: v.optional(token), stamp: v.optional(token), askedWith }),
       LIMITS.jobsPerRequestMax,
     ),
   }),
-  get: v.object({ method, id, stamp: v.optional(token), withInput: v.optional(v.boolean()) }),
+  get: v.object({ method, id, stamp: v.optional(token), askedWith, withInput: v.optional(v.boolean()) }),
   list: v.object({
     method,
     state: v.optional(v.picklist(JOB_STATES)),
@@ -141,6 +143,7 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
     method,
     id,
     stamp: v.optional(token),
+    askedWith,
     state: v.optional(v.picklist(JOB_STATES)),
     after: v.optional(v.object({ method, sequence: count })),
     limit: v.optional(number(1, LIMITS.jobsPerRequestMax, true)),
@@ -149,6 +152,7 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
     method,
     id,
     stamp: v.optional(token),
+    askedWith,
     action: v.picklist(['cancel', 'retry', 'remove']),
     atMs: v.optional(count),
     requestId: v.optional(count),
@@ -191,7 +195,7 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
     instance: token,
     sequence: count,
     reports: list(report, LIMITS.jobsPerRequestMax),
-    checks: list(v.object({ token, permissions }), LIMITS.jobsPerRequestMax),
+    checks: list(v.object(check), LIMITS.jobsPerRequestMax),
     ready: list(method, LIMITS.jobMethodsMax),
   }),
 };

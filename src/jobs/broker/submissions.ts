@@ -4,6 +4,7 @@ import { CHAIN_HEADER, parseFilter } from '../../client/index.js';
 import type { CallPeer, Headers } from '../../rpc/index.js';
 import { JOB_HEADER } from '../protocol/job-header.js';
 import {
+  type AskedWith,
   idConflict,
   type JobRef,
   type JobSubmission,
@@ -16,6 +17,7 @@ import type { Duplicate, Duplicates } from './duplicates.js';
 import { type Families, isCancelled, type ParentAttempt } from './families.js';
 import { SHARE_BYTES } from './family-store.js';
 import { compareInputs } from './input-digest.js';
+import { otherHeaders } from './job-access.js';
 import type { JobEntry, JobQueue } from './job-queue.js';
 import type { JobQuota } from './job-quota.js';
 import type { JobTable } from './job-table.js';
@@ -72,9 +74,10 @@ export class Submissions {
     if (transaction === undefined) this.store(fresh, attempt);
     else if (!isRepeated) await this.commitWith(transaction, fresh, bytes, peer, attempt);
 
-    if (attempt === undefined) return areNew;
+    const others = otherHeadersOf(jobs, existing);
+    if (attempt === undefined) return others === undefined ? areNew : { areNew, otherHeaders: others };
     await this.continueFamily(attempt, existing, peer);
-    return { areNew, stamps: stampsOf(jobs, sorted) };
+    return { areNew, stamps: stampsOf(jobs, sorted), otherHeaders: others };
   }
 
   /** @throws RpcError `JOBS_FULL` if the method is new and the peer has its share of the methods */
@@ -144,8 +147,8 @@ export class Submissions {
         sorted.areNew.push(true);
         continue;
       }
-      const duplicate = job && { job, input, isById };
-      if (duplicate !== undefined && this.duplicates.decide(duplicate, attempt, peer, origin.headers) === 'use') {
+      const duplicate = job && { job, input, isById, otherHeaders: otherHeaders(this.table.read(job), origin.headers) };
+      if (duplicate !== undefined && this.duplicates.decide(duplicate, attempt, peer) === 'use') {
         sorted.areNew.push(this.isFromSameRequest(duplicate.job, origin));
         sorted.existing.push(duplicate);
         continue;
@@ -171,7 +174,7 @@ export class Submissions {
   private async continueFamily(attempt: ParentAttempt, existing: readonly Duplicate[], peer: CallPeer): Promise<void> {
     // The parent may have been cancelled while the transaction was committed.
     if (isCancelled(attempt.parent)) await this.families.cancelChildren(attempt.parent);
-    else for (const { job } of existing) this.duplicates.restart(job, attempt, peer);
+    else for (const each of existing) this.duplicates.restart(each, attempt, peer);
   }
 
   private store(jobs: readonly NewJob[], attempt: ParentAttempt | undefined): void {
@@ -287,6 +290,15 @@ function stampsOf(jobs: readonly JobSubmission[], { fresh, existing }: SortedJob
   const stamps = new Map(fresh.map(({ id, record }) => [id, stampOf(record)]));
   for (const { job } of existing) stamps.set(job.id, stampOf(job));
   return jobs.map(({ id }) => stamps.get(id) ?? null);
+}
+
+function otherHeadersOf(
+  jobs: readonly JobSubmission[],
+  existing: readonly Duplicate[],
+): (AskedWith | null)[] | undefined {
+  if (existing.every(({ otherHeaders }) => otherHeaders === undefined)) return undefined;
+  const byId = new Map(existing.map(({ job, otherHeaders }) => [job.id, otherHeaders]));
+  return jobs.map(({ id }) => byId.get(id) ?? null);
 }
 
 function checkFilters({ filters, method }: JobQueue, jobs: readonly JobSubmission[]): void {

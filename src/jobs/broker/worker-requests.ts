@@ -1,9 +1,11 @@
 import { deferred, waitAtMost } from '../../base/index.js';
 import type { CallPeer } from '../../rpc/index.js';
+import { withReads } from '../protocol/caller-reads.js';
 import {
   type FinalReport,
   HOLD_MS,
   LEASE_MS_DEFAULT,
+  type ReportBase,
   type ReportReply,
   type ReportRequest,
   type TakeReply,
@@ -16,6 +18,7 @@ import { withFailedChild } from './failed-child.js';
 import type { JobQuota } from './job-quota.js';
 import type { JobTable } from './job-table.js';
 import { errorOf } from './outcomes.js';
+import type { JobRecord } from './record.js';
 import { judgeCrash, type Verdict } from './suspects.js';
 import type { Claim, WorkerLink } from './worker-link.js';
 import type { WorkerLinks } from './worker-links.js';
@@ -86,14 +89,12 @@ export class WorkerRequests {
         knowsAll = false;
         continue;
       }
-      const { record } = claim;
-      if (report.permissions !== undefined)
-        record.permissions = withPermissions(record.permissions, report.permissions);
+      protect(claim.record, report);
       if (report.type === 'progress') this.onProgress(claim, report.output, sequence);
       else if (this.claims.isCurrent(claim) && !this.quota.allowsOutcomes()) postponed.push(report.token);
       else this.onEnd(claim, report);
     }
-    for (const { token, permissions = [] } of checks) this.storePermissions(link?.claims.get(token), permissions);
+    for (const check of checks) this.storeCheck(link?.claims.get(check.token), check);
     for (const method of ready) {
       if (link?.onReady(method)) this.claims.offer(link, method);
     }
@@ -149,11 +150,11 @@ export class WorkerRequests {
     return running.filter((token) => !this.claims.isCurrent(link.claims.get(token)));
   }
 
-  /** They protect the job while it runs, and also if its worker is lost. */
-  private storePermissions(claim: Claim | undefined, permissions: readonly string[]): void {
+  /** It protects the job while it runs, and also if its worker is lost. */
+  private storeCheck(claim: Claim | undefined, check: ReportBase): void {
     if (claim === undefined || !this.claims.isCurrent(claim)) return;
     const { entry, record } = claim;
-    record.permissions = withPermissions(record.permissions, permissions);
+    protect(record, check);
     if (this.quota.allowsOutcomes()) this.table.update(entry, record, {});
   }
 
@@ -195,6 +196,11 @@ export class WorkerRequests {
       } else this.claims.end(claim, { type: 'undelivered' });
     }
   }
+}
+
+function protect(record: JobRecord, { permissions, reads }: ReportBase): void {
+  if (permissions !== undefined) record.permissions = withPermissions(record.permissions, permissions);
+  record.reads = withReads(record.reads, reads);
 }
 
 /** Covers the delay of the last reply, and the interval at which a worker checks its claims. */

@@ -97,7 +97,12 @@ export interface SubmitRequest extends RequestCopy {
 /** Says whether each job is new. A parent also gets stamps. A leader may report a child's conflict as `null`. */
 export type SubmitReply =
   | readonly boolean[]
-  | { readonly areNew: readonly boolean[]; readonly stamps: readonly (string | null)[] };
+  | {
+      readonly areNew: readonly boolean[];
+      readonly stamps?: readonly (string | null)[];
+      /** For each duplicate that differs from its job in headers, what its requests have to send as `askedWith`. */
+      readonly otherHeaders?: readonly (AskedWith | null)[] | undefined;
+    };
 
 export function areNewIn(reply: SubmitReply): readonly boolean[] {
   return 'areNew' in reply ? reply.areNew : reply;

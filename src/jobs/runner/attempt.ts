@@ -11,14 +11,18 @@ import {
 } from '../../base/index.js';
 import type { ClusterClient } from '../../client/index.js';
 import {
+  ALL_HEADERS,
+  IDENTITY,
   isRedirect,
   type LocalCall,
   type LocalCalls,
   type LocalReceiver,
   type LocalRequest,
+  mayNameCaller,
   redirectTarget,
   unreadyReasonOf,
 } from '../../rpc/index.js';
+import { type CallerReads, withReads } from '../protocol/caller-reads.js';
 import { formatJobHeader, JOB_HEADER } from '../protocol/job-header.js';
 import {
   ATTEMPTS_DEFAULT,
@@ -50,7 +54,7 @@ export interface RunnerDependencies {
 /** Receives the news of an attempt that is still running. */
 export interface AttemptListener {
   send(progress: AttemptReport): void;
-  sendPermissions(check: ReportBase): void;
+  sendCheck(check: ReportBase): void;
 }
 
 /** One attempt of a job on this worker: an ordinary call, made in the name of the job's submitter. */
@@ -62,6 +66,7 @@ export class Attempt {
   private readonly report = deferred<FinalReport>();
   private readonly waitsForSlot: boolean;
   private peer: JobPeer | undefined;
+  private reads: CallerReads;
   private call: LocalCall | undefined;
   private timer: Timer | undefined;
   private stopReason: RpcError | undefined;
@@ -81,10 +86,10 @@ export class Attempt {
   async run(listener: AttemptListener): Promise<FinalReport> {
     const { token, method, id: job, attempt } = this.order;
     const onMessage = (output: Uint8Array): void => {
-      if (!this.isEnding) listener.send({ token, type: 'progress', output, permissions: this.peer?.granted });
+      if (!this.isEnding) listener.send({ ...this.check(), type: 'progress', output });
     };
-    const onGrant = (): void => listener.sendPermissions({ token, permissions: this.peer?.granted });
-    this.execute(onMessage, onGrant).then(
+    const onCheck = (): void => listener.sendCheck(this.check());
+    this.execute(onMessage, onCheck).then(
       (output) => this.report.resolve({ token, type: 'succeeded', output }),
       (thrown: unknown) => this.report.resolve(this.reportOf(RpcError.from(thrown))),
     );
@@ -97,8 +102,7 @@ export class Attempt {
       const fields = { method, job, attempt, error: cause ?? message, ...loggedFailureOf(report.error) };
       this.deps.logger.warn(fields, 'an attempt of a job failed');
     }
-    const permissions = this.peer?.granted;
-    return permissions === undefined ? report : { ...report, permissions };
+    return (this.peer?.granted ?? this.reads) === undefined ? report : { ...report, ...this.check() };
   }
 
   /** Aborts the handler's signal. The attempt ends when the handler does, or is abandoned after `graceMs`. */
@@ -122,6 +126,19 @@ export class Attempt {
     this.endWait?.();
   }
 
+  /** What protects the job so far. Each output is reported together with it. */
+  private check(): ReportBase {
+    return { token: this.order.token, permissions: this.peer?.granted, reads: this.reads };
+  }
+
+  /** An absent header tells the handler nothing about this caller, but the result may be wrong for one who sends it. */
+  private onRead(name: string, onCheck: () => void): void {
+    const sent = Object.keys(this.order.headers ?? {}).filter(mayNameCaller);
+    const isOwn = name === IDENTITY || sent.some((each) => name === each || name === ALL_HEADERS);
+    this.reads = withReads(this.reads, isOwn ? [IDENTITY, name] : [name]);
+    if (isOwn) onCheck();
+  }
+
   private abandon(reason: RpcError, graceMs: number): void {
     this.report.resolve(this.reportOf(reason));
     // At a shutdown nothing needs the slot, and the drain still waits for the handler.
@@ -135,9 +152,9 @@ export class Attempt {
   }
 
   /** The result of a stream is its last message. */
-  private async execute(onMessage: (output: Uint8Array) => void, onGrant: () => void): Promise<Uint8Array> {
+  private async execute(onMessage: (output: Uint8Array) => void, onCheck: () => void): Promise<Uint8Array> {
     const { calls, clock } = this.deps;
-    const request = this.request(onGrant);
+    const request = this.request(onCheck);
     let last: Uint8Array | undefined;
     const receive: LocalReceiver = (message, isOfStream) => {
       last = encodeOutput(message);
@@ -164,12 +181,12 @@ export class Attempt {
   }
 
   /** @throws RpcError `MESSAGE_UNDECODABLE` */
-  private request(onGrant: () => void): LocalRequest {
+  private request(onCheck: () => void): LocalRequest {
     const { calls } = this.deps;
     const { method, id, stamp, token, attempt, input, policy, submitter, restartedBy } = this.order;
     const { fairnessKey, timeoutMs = 0, attempts = ATTEMPTS_DEFAULT } = policy;
     const restarter = restartedBy && identityOf(restartedBy);
-    this.peer = new JobPeer(identityOf(submitter), restarter, calls.access, onGrant);
+    this.peer = new JobPeer(identityOf(submitter), restarter, calls.access, onCheck);
     const isLastAttempt = attempt >= attempts || !calls.isIdempotent(method);
     const header = formatJobHeader({ id, attempt, isLastAttempt, token, method, stamp });
     return {
@@ -179,6 +196,7 @@ export class Attempt {
       certificateError: () =>
         this.withdrawal ?? this.denialOf(restartedBy, 'retried') ?? this.denialOf(submitter, 'submitted'),
       headers: Object.assign({ [JOB_HEADER]: header }, this.order.headers),
+      onRead: (name) => this.onRead(name, onCheck),
       fairnessKey,
       timeoutMs,
       isChild: this.order.isChild === true,

@@ -31,12 +31,12 @@ export class Reporter implements AttemptListener {
 
   send(report: AttemptReport): void {
     this.reports.set(report.token, report);
-    // A final report includes the permissions.
+    // A final report includes the check.
     if (report.type !== 'progress') this.checks.delete(report.token);
     if (!this.isReporting) void this.reportAll();
   }
 
-  sendPermissions(check: ReportBase): void {
+  sendCheck(check: ReportBase): void {
     this.checks.set(check.token, check);
     if (!this.isReporting) void this.reportAll();
   }
@@ -110,6 +110,7 @@ export class Reporter implements AttemptListener {
       this.send({
         token: report.token,
         permissions: report.permissions,
+        reads: report.reads,
         type: 'failed',
         error: failure,
         retryable: false,
@@ -133,7 +134,7 @@ function firstBatch<Report extends ReportBase>(reports: Iterable<Report>, bytesM
 }
 
 function estimatedBytes(report: AttemptReport | ReportBase): number {
-  const bytes = REPORT_BYTES + (report.permissions?.join().length ?? 0);
+  const bytes = REPORT_BYTES + (report.permissions?.join().length ?? 0) + (report.reads?.join().length ?? 0);
   if ('error' in report) return bytes + LIMITS.jobDetailsBytesMax;
   return 'output' in report ? bytes + report.output.length : bytes;
 }

@@ -103,9 +103,10 @@ type LinkedContext = CallContext & { readonly [CALL]: CallState };
 
 const VISIBLE = { enumerable: true, configurable: true };
 const PROTOTYPE = {};
-const FIELDS = ['method', 'peer', 'remote', 'protocol', 'headers', 'fairnessKey', 'deadline', 'earlyData'] as const;
+const FIELDS = ['method', 'remote', 'protocol', 'fairnessKey', 'deadline', 'earlyData'] as const;
 const GETTERS = ['signal', 'drainSignal', 'values', 'unsentBytes', 'propagateHeaders', 'earlierNames'] as const;
 for (const name of [...FIELDS, ...GETTERS]) defineMember(name, (call) => call[name]);
+for (const name of ['peer', 'headers'] as const) defineMember(name, (call) => (call.jobCall?.caller ?? call)[name]);
 for (const name of ['setHeader', 'heartbeat'] as const) defineMember(name, (call) => call[name].bind(call));
 defineMember('remainingMs', ({ host }, context) => {
   // A copy may have another deadline, and a destructured function has no `this`.

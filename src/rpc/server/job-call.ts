@@ -1,4 +1,5 @@
 import type { RpcError } from '../../base/index.js';
+import { type CallerFacts, type OnRead, observedCaller } from './observed-caller.js';
 
 /** What the attempt of a durable job shares with the batcher or the pool that runs its handler. */
 export class JobCall {
@@ -8,6 +9,10 @@ export class JobCall {
   readonly batchSizeMax: number | undefined;
   /** Returns why its submitter may not make the call now, if so. @internal */
   readonly accessError: (() => RpcError | undefined) | undefined;
+  /** The peer and the headers that its context shows. @internal */
+  readonly caller: CallerFacts;
+  /** @internal */
+  readonly onRead: OnRead;
   /** Whether it waits for children. */
   isParent = false;
   /** Set while it waits for a batch or shares one, and stays set if that batch fails as a whole. */
@@ -24,10 +29,13 @@ export class JobCall {
   private hasStarted = false;
 
   constructor(
-    { isChild, batchSizeMax }: Pick<JobCall, 'isChild' | 'batchSizeMax'>,
+    { isChild, batchSizeMax, onRead }: Pick<JobCall, 'isChild' | 'batchSizeMax' | 'onRead'>,
+    caller: CallerFacts,
     accessError?: () => RpcError | undefined,
   ) {
     this.accessError = accessError;
+    this.caller = observedCaller(caller, onRead);
+    this.onRead = onRead;
     this.isChild = isChild;
     this.batchSizeMax = batchSizeMax;
   }

@@ -88,7 +88,7 @@ export class LocalCalls {
     const call = admit(this.calls, { isNested: false, ...head }, 0, 'data', request.isChild);
     call.peer = request.peer;
     this.calls.takeSlot(call);
-    const job = new JobCall(request, () => this.accessError(request));
+    const job = new JobCall(request, call, () => this.accessError(request));
     return new LocalCall(this.calls, call, job, request.input, receive);
   }
 
@@ -124,7 +124,7 @@ export class LocalCalls {
   }
 }
 
-export interface LocalRequest extends Pick<JobCall, 'isChild' | 'batchSizeMax'> {
+export interface LocalRequest extends Pick<JobCall, 'isChild' | 'batchSizeMax' | 'onRead'> {
   readonly method: string;
   readonly input: unknown;
   readonly peer: CallPeer;

@@ -1,6 +1,15 @@
 /** The worker's side of the context of a pooled handler. */
 import type { ContextClient } from '../../client/index.js';
-import type { BatchContext, CallContext, CallPeer, MethodRef, PropagatingContext } from '../../rpc/index.js';
+import {
+  type BatchContext,
+  type CallContext,
+  type CallPeer,
+  type JobCall,
+  jobCallOf,
+  type MethodRef,
+  type PropagatingContext,
+  unobserved,
+} from '../../rpc/index.js';
 import { ByReference } from './references.js';
 
 /** The members that a handler can read without waiting for the worker. */
@@ -8,18 +17,41 @@ export interface ContextFacts
   extends PropagatingContext,
     Pick<CallContext, 'method' | 'remote' | 'protocol' | 'earlyData' | 'fairnessKey'> {
   readonly peer: Omit<CallPeer, 'may' | 'demand'>;
+  /** Whether the worker has to be told what the handler reads of `peer` and `headers`. */
+  readonly isJob: boolean;
 }
 
 /** Returns {@link ContextFacts} as JSON, which is cheaper to send, and which most handlers never parse. */
 export function contextFacts(context: CallContext & PropagatingContext): string {
-  const { method, headers, remote, protocol, earlyData, fairnessKey, propagateHeaders } = context;
-  const { id, role, organizations = [], notAfterMs, fingerprint } = context.peer;
+  const { method, remote, protocol, earlyData, fairnessKey, propagateHeaders } = context;
+  const headers = unobserved(context.headers);
+  const { id, role, organizations = [], notAfterMs, fingerprint } = unobserved(context.peer);
   const peer = { id, role, organizations, notAfterMs, fingerprint };
-  const facts: ContextFacts = { method, headers, remote, protocol, earlyData, fairnessKey, propagateHeaders, peer };
+  const isJob = jobCallOf(context) !== undefined;
+  const facts: ContextFacts = {
+    method,
+    headers,
+    remote,
+    protocol,
+    earlyData,
+    fairnessKey,
+    propagateHeaders,
+    peer,
+    isJob,
+  };
   return JSON.stringify(facts);
 }
 
-export type ContextPart = 'context' | 'keys' | 'values' | 'peer' | 'signal' | 'drainSignal' | 'client' | 'calls';
+export type ContextPart =
+  | 'context'
+  | 'keys'
+  | 'values'
+  | 'peer'
+  | 'signal'
+  | 'drainSignal'
+  | 'client'
+  | 'calls'
+  | 'job';
 
 /** Returns a part of the context of a call, or with `index`, of one call of a batch. */
 export type ContextAccess = (part: ContextPart, index?: number) => unknown;
@@ -32,6 +64,7 @@ export function contextAccess(own: CallContext, onNestedCall: OnNestedCall): Con
     const { calls } = own as CallContext & BatchContext;
     const context = index === undefined ? own : (calls[index] as CallContext);
     if (part === 'calls') return calls.map((call) => [contextFacts(call), call.remainingMs()]);
+    if (part === 'job') return new ByReference(jobCallOf(context) as JobCall);
     if (part === 'keys') return Object.keys(context);
     if (part === 'signal' || part === 'drainSignal') return context[part];
     if (part === 'client') return new ByReference(observed(context.client, onNestedCall));

@@ -3,17 +3,20 @@ import type { ContextClient } from '../../client/index.js';
 import {
   type CallContext,
   type Caller,
+  type CallerFacts,
   type CallerLifetime,
   type CallPeer,
   type ClientRequest,
   type ClusterCallOptions,
   failedStream,
   isReopenable,
+  type JobCall,
   MessageSource,
   type Messages,
   type MethodErrors,
   type MethodRef,
   messagesOf,
+  observedCaller,
   ownStream,
   remainingMs,
   serviceClient,
@@ -98,10 +101,18 @@ class LazyMembers implements ProxyHandler<CallContext> {
         );
     }
     this.facts ??= JSON.parse(this.json) as ContextFacts;
-    if (name !== 'peer') return this.facts[name as keyof ContextFacts];
-    const may = (permission: string) => this.fetch<CallPeer>(name).may(permission);
-    const demand = (permission: string) => this.fetch<CallPeer>(name).demand(permission);
-    return { may, demand, ...this.facts.peer };
+    if (name !== 'peer' && name !== 'headers') return this.facts[name as keyof ContextFacts];
+    return this.callerOf(this.facts)[name];
+  }
+
+  private callerOf({ peer, headers, isJob }: ContextFacts): CallerFacts {
+    const may = (permission: string) => this.fetch<CallPeer>('peer').may(permission);
+    const demand = (permission: string) => this.fetch<CallPeer>('peer').demand(permission);
+    const caller = { peer: { may, demand, ...peer }, headers };
+    if (!isJob) return caller;
+    return observedCaller(caller, (name) => {
+      if (!this.channel.isClosed) this.fetch<JobCall>('job').onRead(name);
+    });
   }
 
   private fetch<Part>(part: ContextPart): Part {

@@ -11,7 +11,15 @@ import {
   type Timer,
   waitAtMost,
 } from '../../base/index.js';
-import { asRejection, CallGroups, expiredError, revocationOf, shedError, unreadyError } from '../../rpc/index.js';
+import {
+  asRejection,
+  CallGroups,
+  expiredError,
+  revocationOf,
+  shedError,
+  unobserved,
+  unreadyError,
+} from '../../rpc/index.js';
 import type { UnreadyCauses } from '../readiness/causes.js';
 import { usableCores } from './cpu-limit.js';
 import type { Death } from './death.js';
@@ -107,7 +115,7 @@ export class Pool implements RunnerHost, CallPool {
 
   private startOrQueue(call: PooledCall): void {
     const { method, context, startedAtMs } = call;
-    const group = this.groups.of(method, context.peer.fingerprint, context.fairnessKey ?? '');
+    const group = this.groups.of(method, unobserved(context.peer).fingerprint, context.fairnessKey ?? '');
     call.group = group;
     if (this.assign(call)) {
       call.dequeuedMs = startedAtMs;

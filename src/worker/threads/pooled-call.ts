@@ -22,6 +22,7 @@ import {
   queueTimerOf,
   ServerCall,
   type TimedCall,
+  unobserved,
   unreadyError,
   withPublicDetail,
 } from '../../rpc/index.js';
@@ -169,7 +170,7 @@ export class PooledCall implements RunningCall, TimedCall {
   hostSibling(call: PooledCall): boolean {
     const runner = this.running?.runner;
     if (runner?.state !== 'ready' || this.grace !== undefined || this.sibling?.running !== undefined) return false;
-    if (call.definition.kind !== 'unary' || !call.isFromWorker(this.context.peer.id)) return false;
+    if (call.definition.kind !== 'unary' || !call.isFromWorker(unobserved(this.context.peer).id)) return false;
     this.sibling = call;
     call.begin(runner);
     return true;
@@ -177,7 +178,8 @@ export class PooledCall implements RunningCall, TimedCall {
 
   /** @param id the worker; by default any */
   private isFromWorker(id?: string): boolean {
-    return this.calls().some(({ peer }) => peer.role === 'worker' && (id ?? peer.id) === peer.id);
+    const peers = this.calls().map(({ peer }) => unobserved(peer));
+    return peers.some((peer) => peer.role === 'worker' && (id ?? peer.id) === peer.id);
   }
 
   private calls(): readonly CallContext[] {

@@ -32,6 +32,7 @@ describe('the storage page', () => {
       ['jobs', String(JOBS_FORMAT)],
       ['job record', '1'],
       ['job record', '2'],
+      ['job record', '3'],
       ['job record', String(RECORD_FORMAT)],
       ['schedule state', '1'],
       ['schedule state', String(SCHEDULE_FORMAT)],
