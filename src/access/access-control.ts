@@ -1,12 +1,15 @@
 import { Listeners, type PeerIdentity } from '../base/index.js';
 import type { AccessPolicy, ForbiddenCall } from '../rpc/index.js';
 import { type AccessRule, AccessRules } from './rules.js';
+import { SeenCertificates } from './seen-certificates.js';
 
 /** The access rules and the deny list of a cluster. */
 export interface AccessState {
   readonly rules: readonly AccessRule[];
-  /** SHA-256 fingerprints of the certificates that no node accepts. */
+  /** SHA-256 fingerprints of the certificates and keys that no node accepts. */
   readonly denied: readonly string[];
+  /** Identifies the stored rules and deny list, so that workers can compare theirs. @internal */
+  readonly digest?: string | undefined;
 }
 
 /** An `Endpoint`, as far as it enforces the deny list. */
@@ -19,9 +22,11 @@ export class AccessControl implements AccessPolicy {
   version = 0;
   /** @internal */
   expired: string | undefined;
+  /** Only directors fill it. @internal */
+  readonly seen = new SeenCertificates();
   private current: AccessState | undefined;
   private rules: AccessRules | undefined;
-  private denied: readonly string[] = [];
+  private denied: ReadonlySet<string> = new Set();
   private readonly listeners = new Listeners();
 
   private readonly noteDenied: ((call: ForbiddenCall) => void) | undefined;
@@ -47,7 +52,7 @@ export class AccessControl implements AccessPolicy {
 
   /** @internal */
   isDenied(fingerprint: string): boolean {
-    return this.denied.includes(fingerprint);
+    return this.denied.has(fingerprint);
   }
 
   onForbidden(call: ForbiddenCall): void {
@@ -57,15 +62,15 @@ export class AccessControl implements AccessPolicy {
   replace(state: AccessState): void {
     this.current = state;
     this.rules = new AccessRules(state.rules);
-    this.denied = state.denied;
+    this.denied = new Set(state.denied);
     this.changed();
   }
 
   /** Adds certificates to the deny list until the next {@link replace}. Returns whether any of them is new. @internal */
   denyAlso(fingerprints: readonly string[]): boolean {
     const denied = new Set([...this.denied, ...fingerprints]);
-    if (denied.size === this.denied.length) return false;
-    this.denied = [...denied];
+    if (denied.size === this.denied.size) return false;
+    this.denied = denied;
     this.changed();
     return true;
   }
@@ -80,7 +85,7 @@ export class AccessControl implements AccessPolicy {
   /** Applies the deny list to these endpoints, now and after each change. */
   denyAt(endpoints: readonly (DenyListEnforcer | undefined)[]): void {
     const apply = (): void => {
-      for (const endpoint of endpoints) endpoint?.denyCertificates(this.denied);
+      for (const endpoint of endpoints) endpoint?.denyCertificates([...this.denied]);
     };
     this.onChange(apply);
     if (this.current !== undefined) apply();

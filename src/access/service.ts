@@ -5,10 +5,22 @@ import type { AccessState } from './access-control.js';
 
 const ruleSchema = v.object({ who: v.string(), rights: v.array(v.string()) });
 const fingerprintSchema = v.pipe(v.string(), v.regex(/^[0-9a-f]{64}$/, 'a SHA-256 fingerprint in lower case'));
-const stateSchema = v.object({ rules: v.array(ruleSchema), denied: v.array(fingerprintSchema) });
-const deniedSchema = v.object({ fingerprint: fingerprintSchema, note: v.pipe(v.string(), v.maxLength(1_024)) });
+const stateSchema = v.object({
+  rules: v.array(ruleSchema),
+  denied: v.array(fingerprintSchema),
+  digest: v.optional(v.string()),
+});
+const certificateSchema = v.object({
+  fingerprint: fingerprintSchema,
+  keyFingerprint: v.optional(fingerprintSchema),
+  relatedFingerprints: v.optional(v.pipe(v.array(fingerprintSchema), v.maxLength(32), v.readonly())),
+});
+const deniedSchema = v.object({ ...certificateSchema.entries, note: v.pipe(v.string(), v.maxLength(1_024)) });
 
-/** A certificate on the deny list of the cluster. `note` says whose it is or why. */
+/**
+ * A certificate on the deny list of the cluster. `note` says whose it is or why. `keyFingerprint` is missing until the directors know
+ * its key, and `relatedFingerprints` are the other certificates of that key that they know.
+ */
 export type DeniedCertificate = v.InferOutput<typeof deniedSchema>;
 
 const countSchema = v.optional(v.pipe(v.number(), v.safeInteger(), v.minValue(0)));
@@ -41,10 +53,8 @@ export const AccessService = defineService('flotilla.access', {
   }),
   denied: unary<Record<string, never>, { readonly certificates: readonly DeniedCertificate[] }>({ idempotent: true }),
   deny: unary<DeniedCertificate, Record<string, never>>({ input: deniedSchema }),
-  /** Removes a certificate from the deny list. */
-  readmit: unary<Pick<DeniedCertificate, 'fingerprint'>, Record<string, never>>({
-    input: v.object({ fingerprint: fingerprintSchema }),
-  }),
+  /** Removes all entries for the key of a certificate from the deny list. */
+  readmit: unary<Omit<DeniedCertificate, 'note'>, Record<string, never>>({ input: certificateSchema }),
   limits: unary<Record<string, never>, { readonly limits: readonly KeyLimitUse[] }>({ idempotent: true }),
   /** Replaces the limit for the keys with a prefix. Without `bytesMax` and `keysMax` it is removed. */
   setLimit: unary<Omit<KeyLimitUse, 'bytes' | 'keys'>, Record<string, never>>({ input: limitSchema }),

@@ -176,18 +176,19 @@ export class ClusterAdmin {
   }
 
   /**
-   * Revokes a certificate and closes its connections on all nodes, within a second.
+   * Revokes the key of a certificate, and so all its earlier and later certificates, and closes their connections on all nodes, within a second.
    *
-   * @param fingerprint SHA-256 in lower-case hexadecimal digits
+   * @param certificate what `readCertificate` returns, or a SHA-256 fingerprint in lower-case hexadecimal digits. With only the
+   *   fingerprint of a certificate, its key is revoked once a director has seen that certificate.
    * @param note the holder, or the reason
    */
-  async denyCertificate(fingerprint: string, note = '', options?: RequestOptions): Promise<void> {
-    await this.ask(DENY, { fingerprint, note }, options);
+  async denyCertificate(certificate: CertificateRef, note = '', options?: RequestOptions): Promise<void> {
+    await this.ask(DENY, { ...fingerprintsOf(certificate), note }, options);
   }
 
-  /** Takes a certificate off the deny list. */
-  async readmitCertificate(fingerprint: string, options?: RequestOptions): Promise<void> {
-    await this.ask(READMIT, { fingerprint }, options);
+  /** Takes all certificates of a key off the deny list. */
+  async readmitCertificate(certificate: CertificateRef, options?: RequestOptions): Promise<void> {
+    await this.ask(READMIT, fingerprintsOf(certificate), options);
   }
 
   /** Streams a backup of the user metadata and the custom state machines; see `flotilla restore`. */
@@ -245,6 +246,14 @@ const OPTIONS = new OptionReader('INPUT_INVALID', {
   signal: OPTION.signal,
   group: OPTION.count,
 });
+type CertificateRef = Omit<DeniedCertificate, 'note'> | string;
+
+function fingerprintsOf(certificate: CertificateRef): Omit<DeniedCertificate, 'note'> {
+  if (typeof certificate === 'string') return { fingerprint: certificate };
+  const { fingerprint, keyFingerprint, relatedFingerprints } = certificate;
+  return keyFingerprint === undefined ? { fingerprint } : { fingerprint, keyFingerprint, relatedFingerprints };
+}
+
 const TUNING = methodRef(DirectorService, 'tuning');
 const TUNE = methodRef(DirectorService, 'tune');
 const RULES = methodRef(AccessService, 'rules');

@@ -19,6 +19,10 @@ export interface PeerIdentity {
   readonly notAfterMs: number;
   /** SHA-256 of the DER certificate, lower-case hex without colons. Deny lists contain it. */
   readonly fingerprint: string;
+  /** SHA-256 of the DER public key (SubjectPublicKeyInfo), in the same form. On a deny list, it revokes all certificates of the key. */
+  readonly keyFingerprint?: string | undefined;
+  /** Fingerprints of other certificates of this key, such as those that this one renews. */
+  readonly relatedFingerprints?: readonly string[] | undefined;
 }
 
 const NODE_ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;

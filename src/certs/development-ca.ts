@@ -2,6 +2,7 @@ import { generateKeyPairSync, type KeyObject, type X509Certificate } from 'node:
 import { join } from 'node:path';
 import { FlotillaError, type NodeId, type NodeRole, nodeId } from '../base/index.js';
 import { CERTIFICATE_MODE, KEY_MODE, readIfPresent, readRequired, replaceFile, writeOnce } from './files.js';
+import { predecessorNames } from './fingerprints.js';
 import { parseCertificates, parseKey } from './pem.js';
 import { type CertificateTemplate, keyIdentifier, reissueCertificate, signCertificate } from './sign-certificate.js';
 import { nodeNames } from './subject-names.js';
@@ -27,6 +28,8 @@ export interface IssueOptions {
   readonly notAfter?: Date;
   /** The key of the node. Default: a new one. */
   readonly key?: KeyObject;
+  /** The certificate of the same key that this one renews. @internal */
+  readonly renews?: X509Certificate;
 }
 
 export interface IssuedCertificate {
@@ -146,7 +149,10 @@ export class DevelopmentCa {
       key,
       notBeforeMs: options.notBefore?.getTime() ?? notBeforeMs,
       notAfterMs: options.notAfter?.getTime() ?? notAfterMs,
-      names: nodeNames(options.role, id, options.hosts ?? []),
+      names: [
+        ...nodeNames(options.role, id, options.hosts ?? []),
+        ...(options.renews ? predecessorNames(options.renews) : []),
+      ],
       authority: false,
     });
     return { certPem, keyPem: keyToPem(key) };
@@ -157,9 +163,9 @@ export class DevelopmentCa {
     return signCertificate(template, { subject: authorityName(this.key), key: this.key });
   }
 
-  /** @internal Renews a certificate that this authority has {@link issued}, changing only its dates and serial number. */
+  /** @internal Renews a certificate that this authority has {@link issued}, with the same key, subject and hosts. */
   reissue(certificate: X509Certificate, days: number | undefined): Promise<string> {
-    return reissueCertificate(certificate.raw, this.validityFor(days), this.key);
+    return reissueCertificate(certificate, this.validityFor(days), this.key);
   }
 
   private validityFor(days: number | undefined): Pick<CertificateTemplate, 'notBeforeMs' | 'notAfterMs'> {

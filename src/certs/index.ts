@@ -7,13 +7,21 @@ export {
   type UsageProblems,
   usageProblems,
 } from './credentials.js';
-export { addToDenyList, denyFileOf, readDenyList, removeFromDenyList } from './deny-file.js';
+export {
+  addToDenyList,
+  denyFileOf,
+  readDenyList,
+  removeFromDenyList,
+  resolveFingerprint,
+  revokedIn,
+} from './deny-file.js';
 export {
   parseDenyList,
   parseFingerprint,
 } from './deny-list.js';
 export { DevelopmentCa } from './development-ca.js';
 export { certificatesIn } from './files.js';
+export { allFingerprints, type Fingerprints, isListed, readFingerprints } from './fingerprints.js';
 export {
   formatInitializedFile,
   type InitCertificatesOptions,

@@ -2,9 +2,10 @@ import type { X509Certificate } from 'node:crypto';
 import { existsSync, realpathSync } from 'node:fs';
 import { basename } from 'node:path';
 import { escapeText, FlotillaError, messageOf, type NodeRole } from '../base/index.js';
-import { DENY_LIST_HEADER, denyFileOf } from './deny-file.js';
+import { DENY_LIST_HEADER, denyFileOf, revokedIn } from './deny-file.js';
 import { caFiles, DevelopmentCa, RENEW_CA_ADVICE } from './development-ca.js';
 import { CERTIFICATE_MODE, certificatesIn, readIfPresent, readRequired, replaceFile, writeOnce } from './files.js';
+import { isListed } from './fingerprints.js';
 import {
   checkNodeCertificate,
   hostsOf,
@@ -19,7 +20,7 @@ import {
   replaceKeyAndCertificate,
 } from './node-certificate.js';
 import { parseCertificates } from './pem.js';
-import { describeCertificate } from './read-certificate.js';
+import { describeCertificate, readCertificate } from './read-certificate.js';
 import { hostNames, normalizeHosts } from './subject-names.js';
 
 export interface InitCertificatesOptions {
@@ -69,11 +70,12 @@ export async function initCertificates(options: InitCertificatesOptions): Promis
   const nodes = nodesOf(options);
   const [ca, authorityFiles] = await initAuthority(options);
   const results = [...authorityFiles, initDenyList(options.dir)];
-  for (const node of nodes) results.push(...(await initNode(ca, { ...options, ...node })));
+  const revoked = revokedIn(options.dir);
+  for (const node of nodes) results.push(...(await initNode(ca, { ...options, ...node }, revoked)));
   if (options.renew !== true) return results;
   const handled = new Set(results.map(({ file }) => file));
   for (const file of certificatesIn(options.dir).filter((each) => !handled.has(each))) {
-    results.push(await renewOther(ca, file, options));
+    results.push(await renewOther(ca, file, options, revoked));
   }
   return results;
 }
@@ -95,6 +97,7 @@ async function initAuthority(options: InitCertificatesOptions): Promise<[Develop
 async function initNode(
   ca: DevelopmentCa,
   node: InitCertificatesOptions & NodeCertificateOptions,
+  revoked: ReadonlySet<string>,
 ): Promise<InitializedFile[]> {
   const files = nodeFiles(node.dir, node.id);
   const present = readIfPresent(files.certFile) !== undefined;
@@ -103,14 +106,16 @@ async function initNode(
     await replaceKeyAndCertificate(ca, files, fresh);
     return resultsFor(files, 'replaced');
   }
-  if (!present && (await issueOnce(ca, files, fresh))) return resultsFor(files, 'created');
+  if (!present && (await issueOnce(ca, files, fresh))) {
+    // The certificate is for the existing key file, if there was one.
+    return resultsFor(files, 'created', isListed(readCertificate(files.certFile), revoked) ? REVOKED : undefined);
+  }
   const certificate = checkNodeCertificate(files, node.role, node.id, { expired: true });
+  if (isRevoked(certificate, revoked)) return resultsFor(files, 'kept', `skipped: ${REVOKED}`);
   const hosts = hostsOf(certificate, node.role);
   const otherHosts = node.hosts !== undefined && !sameHosts(node.hosts, hosts);
   if (node.renew === true && (otherHosts || isNearExpiry(certificate))) {
-    if (isRevoked(certificate, node.dir))
-      return [skipped(files.certFile, REVOKED), { file: files.keyFile, action: 'kept' }];
-    await renew(ca, files, { ...node, hosts: node.hosts ?? hosts });
+    await renew(ca, certificate, files, { ...node, hosts: node.hosts ?? hosts });
     return [
       { file: files.certFile, action: 'renewed' },
       { file: files.keyFile, action: 'kept' },
@@ -120,7 +125,12 @@ async function initNode(
 }
 
 /** Renews a certificate whose id is not among those of the options. Its private key may be on another machine. */
-async function renewOther(ca: DevelopmentCa, file: string, options: InitCertificatesOptions): Promise<InitializedFile> {
+async function renewOther(
+  ca: DevelopmentCa,
+  file: string,
+  options: InitCertificatesOptions,
+  revoked: ReadonlySet<string>,
+): Promise<InitializedFile> {
   let pem: string;
   let certificates: readonly X509Certificate[];
   try {
@@ -138,7 +148,7 @@ async function renewOther(ca: DevelopmentCa, file: string, options: InitCertific
   const ownFile = identity === undefined ? file : nodeFiles(options.dir, identity.id).certFile;
   // It may be a backup, and the only record of a fingerprint that is still in use.
   if (ownFile !== file && existsSync(ownFile)) return skipped(file, `its id belongs to ${basename(ownFile)}`);
-  if (isRevoked(leaf, options.dir)) return skipped(file, REVOKED);
+  if (isRevoked(leaf, revoked)) return skipped(file, REVOKED);
   if (pem.includes('PRIVATE KEY-----')) return skipped(file, 'it also has a private key; move that to a separate file');
   const renewed = await ca.reissue(leaf, options.days);
   const chain = certificates.map((certificate) => (certificate === leaf ? renewed : certificate.toString()));

@@ -3,9 +3,10 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { FlotillaError, identityUri, type NodeRole } from '../base/index.js';
 import { chainProblem, expiredIssuerProblem, issuerExpiryOf, parseCredentials } from './credentials.js';
-import { denyFileOf, readDenyList } from './deny-file.js';
+import { denyFileOf, revokedIn } from './deny-file.js';
 import { caFiles, certifiableId, DAY_MS, DevelopmentCa, newKeyPem } from './development-ca.js';
 import { CERTIFICATE_MODE, KEY_MODE, readIfPresent, readRequired, replaceFile, writeOnce } from './files.js';
+import { isListed, readFingerprints } from './fingerprints.js';
 import { parseKey } from './pem.js';
 import { describeCertificate, readCertificate } from './read-certificate.js';
 
@@ -73,7 +74,8 @@ async function renewIfPossible(
   const expired = Date.parse(certificate.validTo) <= Date.now();
   try {
     const ca = DevelopmentCa.load(options.dir);
-    if (ca.issued(certificate) && !isRevoked(certificate, options.dir)) await renew(ca, files, options);
+    if (ca.issued(certificate) && !isRevoked(certificate, revokedIn(options.dir)))
+      await renew(ca, certificate, files, options);
     else if (expired) throw expiredError(files.certFile, certificate);
   } catch (error) {
     if (expired) throw error;
@@ -108,11 +110,12 @@ export async function issueOnce(
 /** Issues a new certificate for the same key and organizations, so a concurrent reader always finds a matching pair. */
 export async function renew(
   ca: DevelopmentCa,
+  renews: X509Certificate,
   files: NodeCertificateFiles,
   options: NodeCertificateOptions,
 ): Promise<void> {
-  const { organizations } = readCertificate(files.certFile);
-  const { certPem } = await ca.issue({ ...options, organizations, key: readKey(files.keyFile) });
+  const { organizations } = describeCertificate(renews);
+  const { certPem } = await ca.issue({ ...options, organizations, renews, key: readKey(files.keyFile) });
   replaceFile(files.certFile, certPem, CERTIFICATE_MODE);
 }
 
@@ -165,9 +168,9 @@ export function checkNodeCertificate(
   return certificate;
 }
 
-/** A revoked certificate is never renewed: its key would get a new fingerprint, which no deny list has. */
-export function isRevoked(certificate: X509Certificate, dir: string): boolean {
-  return readDenyList(dir).includes(describeCertificate(certificate).fingerprint);
+/** A revoked certificate is never renewed: no node would accept the result. */
+export function isRevoked(certificate: X509Certificate, revoked: ReadonlySet<string>): boolean {
+  return isListed(readFingerprints(certificate), revoked);
 }
 
 /** Whether a certificate expires within 30 days. */

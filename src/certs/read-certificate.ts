@@ -1,11 +1,12 @@
 import type { X509Certificate } from 'node:crypto';
 import { type NodeId, type NodeRole, organizationsIn, parseIdentityUri } from '../base/index.js';
 import { readRequired } from './files.js';
+import { type Fingerprints, readFingerprints } from './fingerprints.js';
 import { parseCertificates } from './pem.js';
 import { normalizeHosts } from './subject-names.js';
 
 /** The fields of a certificate that Flotilla uses. */
-export interface CertificateInfo {
+export interface CertificateInfo extends Fingerprints {
   /** From the `flotilla://` URI among the alternative names; `undefined` when there is none or more than one. */
   readonly identity: { readonly role: NodeRole; readonly id: NodeId } | undefined;
   /** DNS names, including the TLS server name of the role. */
@@ -18,8 +19,6 @@ export interface CertificateInfo {
   readonly authority: boolean;
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
-  /** SHA-256 of the DER bytes in lower-case hex, as in a deny list. */
-  readonly fingerprint: string;
 }
 
 /**
@@ -48,7 +47,7 @@ export function describeCertificate(certificate: X509Certificate): CertificateIn
     authority: certificate.ca,
     notBeforeMs: Date.parse(certificate.validFrom),
     notAfterMs: Date.parse(certificate.validTo),
-    fingerprint: certificate.fingerprint256.replaceAll(':', '').toLowerCase(),
+    ...readFingerprints(certificate),
   };
 }
 

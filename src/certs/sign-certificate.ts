@@ -3,8 +3,9 @@
  * BoringSSL requires in a chain. Certificates are read elsewhere, by OpenSSL (`node:crypto`).
  */
 import type { Buffer } from 'node:buffer';
-import { createHash, createPublicKey, type KeyObject, randomBytes, webcrypto } from 'node:crypto';
+import { createHash, createPublicKey, type KeyObject, randomBytes, webcrypto, type X509Certificate } from 'node:crypto';
 import type { X509CertificateCreateWithKeyParams } from '@peculiar/x509';
+import { PREDECESSOR_PREFIX, predecessorNames } from './fingerprints.js';
 import type { SubjectName } from './subject-names.js';
 
 export interface CertificateTemplate {
@@ -39,11 +40,20 @@ export async function signCertificate(template: CertificateTemplate, issuer: Iss
   });
 }
 
-/** Returns a copy of a certificate as PEM, with another validity period. Its subject, key and extensions stay the same. */
-export async function reissueCertificate(der: Uint8Array, validity: Validity, issuerKey: KeyObject): Promise<string> {
+/** Returns a copy of a certificate as PEM, with another validity period, and with the original among its predecessors. */
+export async function reissueCertificate(
+  original: X509Certificate,
+  validity: Validity,
+  issuerKey: KeyObject,
+): Promise<string> {
   library ??= loadLibrary();
   const x509 = await library;
-  const { subjectName, issuerName, publicKey, extensions } = new x509.X509Certificate(der);
+  const parsed = new x509.X509Certificate(original.raw);
+  const { subjectName, issuerName, publicKey } = parsed;
+  const before = parsed.getExtension(x509.SubjectAlternativeNameExtension);
+  const kept = before?.names.toJSON().filter(({ value }) => !value.startsWith(PREDECESSOR_PREFIX)) ?? [];
+  const names = new x509.SubjectAlternativeNameExtension([...kept, ...predecessorNames(original).map(generalName)]);
+  const extensions = [...parsed.extensions.filter((extension) => extension !== before), names];
   return await sign(x509, validity, issuerKey, { subject: subjectName, issuer: issuerName, publicKey, extensions });
 }
 
@@ -85,7 +95,7 @@ async function extensions(x509: Library, template: CertificateTemplate, issuer: 
       ...common,
     ];
   }
-  const names = template.names.map(({ type, value }) => ({ type: GENERAL_NAME[type], value }));
+  const names = template.names.map(generalName);
   return [
     new x509.BasicConstraintsExtension(false, undefined, true),
     new x509.KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
@@ -93,6 +103,10 @@ async function extensions(x509: Library, template: CertificateTemplate, issuer: 
     ...(names.length > 0 ? [new x509.SubjectAlternativeNameExtension(names)] : []),
     ...common,
   ];
+}
+
+function generalName({ type, value }: SubjectName) {
+  return { type: GENERAL_NAME[type], value };
 }
 
 /** The library rounds the dates down to seconds, since certificates have no fractions. */

@@ -11,6 +11,7 @@ import {
   type SocketAddress,
   sameAddress,
 } from '../base/index.js';
+import { isListed } from '../certs/index.js';
 import type {
   BackoffSettings,
   BackupSettings,
@@ -357,8 +358,9 @@ export class ClusterRuntime {
         records: this.access,
         contact: this.contact,
         ticketKeys,
-        guardDenial: (fingerprint, timeoutMs, deny) => this.guardDenial(fingerprint, timeoutMs, deny),
+        guardDenial: (revoked, timeoutMs, deny) => this.guardDenial(revoked, timeoutMs, deny),
         clock,
+        logger,
         ending,
       }),
       metadata: implementMetadata({
@@ -534,11 +536,17 @@ export class ClusterRuntime {
   }
 
   /** Only a running director matters. Its newest connection shows the certificate that it uses. */
-  private async guardDenial(fingerprint: string, timeoutMs: number, deny: () => Promise<void>): Promise<void> {
+  private async guardDenial(revoked: ReadonlySet<string>, timeoutMs: number, deny: () => Promise<void>): Promise<void> {
     const { endpoint, clock } = this.deps.runtime;
     const identities = [endpoint.identity, ...[...endpoint.connections()].map(({ peer }) => peer)];
     const directors = new Map(identities.flatMap((each) => (each?.role === 'director' ? [[each.id, each]] : [])));
-    const holder = [...directors.values()].find((each) => each.fingerprint === fingerprint);
+    const [holder, other] = [...directors.values()].filter((each) => isListed(each, revoked));
+    if (other !== undefined) {
+      throw RpcError.of(
+        'INPUT_INVALID',
+        `${holder?.id} and ${other.id} share that key; give each director its own first`,
+      );
+    }
     await (holder === undefined ? deny() : this.membership.disconnect(holder.id, clock.nowMs() + timeoutMs, deny));
   }
 

@@ -110,6 +110,7 @@ export class Director implements AsyncDisposable {
       compression: deps.replyCompression,
     });
     this.access.denyAt([endpoint, bulkEndpoint]);
+    endpoint.onVerified?.((peer) => this.access.seen.add(peer));
     // Nothing closes a director whose constructor throws, so anything that starts a timer comes last.
     this.reporter = reporterOf(this.status_);
     const stored = deps.resumption.ticketKey;
@@ -241,7 +242,7 @@ export class Director implements AsyncDisposable {
   }
 
   /**
-   * Whether the certificate with this SHA-256 fingerprint (lower-case hex) is on the deny list of the cluster or of
+   * Whether the certificate or key with this SHA-256 fingerprint (lower-case hex) is on the deny list of the cluster or of
    * this node.
    */
   isDenied(fingerprint: string): boolean {

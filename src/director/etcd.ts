@@ -1,5 +1,6 @@
 import type { AccessControl } from '../access/index.js';
 import { type Clock, pause } from '../base/index.js';
+import { isListed } from '../certs/index.js';
 import type { EtcdGateway, EtcdMember } from '../etcd/index.js';
 import { COMMAND_LEVEL } from '../metadata/index.js';
 import type { AuditLog } from '../node/index.js';
@@ -26,7 +27,8 @@ export async function startEtcd(
     ...deps.etcd,
     access,
     recordAction: (call, input, result) => audit.logAction(call, input, result),
-    isDenied: (fingerprint) => deps.runtime.endpoint.trust.denied.has(fingerprint),
+    isDenied: (client) => isListed(client, deps.runtime.endpoint.trust.denied),
+    onVerified: (client) => access.seen.add(client),
     host: {
       store: cluster.metadata,
       guard: cluster.guard,

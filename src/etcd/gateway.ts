@@ -56,8 +56,10 @@ export interface EtcdGatewayOptions {
   readonly bufferBytesMax: number;
   /** Records an administrative action in the audit log. Denied calls go to `access`. */
   recordAction(call: Omit<ForbiddenCall, 'error'>, input: object, result: string): void;
-  /** Whether the cluster or the director's own deny list has revoked the certificate with this fingerprint. */
-  isDenied(fingerprint: string): boolean;
+  /** Whether the cluster or the director's own deny list has revoked the certificate of this client. */
+  isDenied(client: PeerIdentity): boolean;
+  /** Receives the certificate of each client whose chain is trusted, even if it is denied. */
+  onVerified?(client: PeerIdentity): void;
 }
 
 /**
@@ -187,7 +189,7 @@ export class EtcdGateway {
       const client = this.users.get(socket)?.certified;
       if (client === undefined) continue;
       if (client.notAfterMs < nowMs) this.reject(socket, `the certificate of ${client.id} has expired`);
-      else if (this.options.isDenied(client.fingerprint)) this.reject(socket, denied(client));
+      else if (this.options.isDenied(client)) this.reject(socket, denied(client));
     }
   }
 
@@ -323,7 +325,8 @@ export class EtcdGateway {
   private serve(socket: Socket, protocol: 'http2' | 'http1', client: PeerIdentity): PortConnection | undefined {
     // One anonymous host must not use up the connections of all clients that log in with a password.
     const name = client === ANONYMOUS ? `${socket.remoteAddress}` : `${client.role}:${client.id}`;
-    const isDenied = this.options.isDenied(client.fingerprint);
+    if (client !== ANONYMOUS) this.options.onVerified?.(client);
+    const isDenied = this.options.isDenied(client);
     if (isDenied || !this.quota.take(name)) {
       this.reject(socket, isDenied ? denied(client) : `${name} has too many connections`);
       return undefined;

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import { createServer, type DetailedPeerCertificate, type Server, type TLSSocket } from 'node:tls';
 import { etcdUserId } from '../access/index.js';
 import { type Clock, FlotillaError, type Logger, type PeerIdentity, type SocketAddress } from '../base/index.js';
-import { chainProblem, PEM_ADVICE, parseCredentials } from '../certs/index.js';
+import { chainProblem, PEM_ADVICE, parseCredentials, readFingerprints } from '../certs/index.js';
 import { certificateDateMs, readText } from '../system/index.js';
 import { type AuthorityKind, type PortConnection, type PortCredentials, TlsPort } from '../tls-port/index.js';
 import { chainOf, loadTlsMaterial, readPeerCertificate, type TlsOptions } from '../transport/index.js';
@@ -136,9 +136,13 @@ export class TlsAcceptor {
       return { identity: facts.identity, issuer: 'cluster' };
     if (!isSignedBy(forUsers.authorities))
       return `${which} has no flotilla:// name, and is not from ${forUsers.names.ca}`;
-    const fingerprint = peer.fingerprint256.replaceAll(':', '').toLowerCase();
+    // This CA must not claim that a certificate of the cluster has the key of one that is revoked.
+    const { fingerprint, keyFingerprint } = readFingerprints(chain[0]);
     const id = name === '' ? ANONYMOUS.id : etcdUserId(name);
-    return { identity: { role: 'client', id, notAfterMs: Date.parse(peer.valid_to), fingerprint }, issuer: 'users' };
+    return {
+      identity: { role: 'client', id, notAfterMs: Date.parse(peer.valid_to), fingerprint, keyFingerprint },
+      issuer: 'users',
+    };
   }
 }
 

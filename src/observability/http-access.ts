@@ -1,8 +1,9 @@
-import { createHash, timingSafeEqual } from 'node:crypto';
+import { createHash, timingSafeEqual, X509Certificate } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { PeerCertificate } from 'node:tls';
 import type { SocketAddress } from '../base/index.js';
+import { allFingerprints, readFingerprints } from '../certs/index.js';
 import { isOwnHost, loadWithRealTimers, PacedSocket } from '../system/index.js';
 
 const { TLSSocket } = loadWithRealTimers<typeof import('node:tls')>('node:tls');
@@ -13,7 +14,7 @@ export interface HttpAccess {
   readonly host: string;
   /** With a token, every path but `/livez`, `/readyz` and `/healthz` needs it: `Authorization: Bearer TOKEN`. */
   readonly token?: string | undefined;
-  /** Whether a client certificate was revoked, by its SHA-256 fingerprint. */
+  /** Whether a client certificate was revoked. It is asked for each SHA-256 fingerprint of the certificate and its key. */
   readonly isDenied?: ((fingerprint: string) => boolean) | undefined;
 }
 
@@ -30,8 +31,10 @@ export function httpRejection(
 ): { readonly status: number; readonly why: string } | undefined {
   const certificate = certificateOf(request);
   if (certificate !== undefined) {
-    const fingerprint = certificate.fingerprint256.replaceAll(':', '').toLowerCase();
-    return isDenied?.(fingerprint) === true ? { status: 403, why: 'the certificate is on the deny list' } : undefined;
+    const fingerprints = allFingerprints(readFingerprints(new X509Certificate(certificate.raw)));
+    return fingerprints.some((fingerprint) => isDenied?.(fingerprint) === true)
+      ? { status: 403, why: 'the certificate is on the deny list' }
+      : undefined;
   }
   if (token !== undefined) {
     const isAuthorized = isPublic || sameText(request.headers.authorization ?? '', `Bearer ${token}`);

@@ -58,10 +58,12 @@ export interface StreamEndpoint {
   /** Sets the 48-byte key that encrypts the session tickets of connections accepted from now on. */
   setTicketKey(key: Uint8Array): void;
   /**
-   * Rejects the certificates with these SHA-256 fingerprints, in addition to the node's own deny list, and closes their
+   * Rejects the certificates and keys with these SHA-256 fingerprints, in addition to the node's own deny list, and closes their
    * connections. Each call replaces the previous list.
    */
   denyCertificates(fingerprints: readonly string[]): void;
+  /** Reports the certificate of each handshake whose chain is trusted, even if it is denied. @internal */
+  onVerified?(listener: (peer: PeerIdentity) => void): void;
   /** All inbound and outbound connections that are not closed. */
   connections(): Iterable<Connection>;
   /** Closes every connection with `reason` and then the socket. Idempotent. */

@@ -9,12 +9,14 @@ import {
   type CertificateInfo,
   certificatesIn,
   denyFileOf,
+  type Fingerprints,
   formatInitializedFile,
   initCertificates,
-  parseFingerprint,
+  isListed,
   readCertificate,
-  readDenyList,
   removeFromDenyList,
+  resolveFingerprint,
+  revokedIn,
 } from '../../certs/index.js';
 import { ADMIN_TIMEOUT, withAdmin } from '../connect-client.js';
 import { EXIT_OK, type Finish } from '../failure.js';
@@ -60,9 +62,11 @@ export function addCertificates(program: Command, finish: Finish): void {
     .description('List certificates with their holder, expiry date, state and fingerprint.')
     .action((files: string[], flags: CommonFlags & JsonFlags) => finish(show(files, flags)));
   addConnect(certs.command('deny').argument('<WHO>', 'a node id, a certificate file or a SHA-256 fingerprint'))
-    .description('Revoke a certificate on all nodes of the cluster, and in the deny list of the --certs directory.')
+    .description(
+      'Revoke a certificate and its key on all nodes of the cluster, and in the deny list of the --certs directory.',
+    )
     .option('--note <TEXT>', 'comment for the entry in the deny list (default: WHO)')
-    .option('--undo', 'accept the certificate again', false)
+    .option('--undo', 'accept the key and its certificates again', false)
     .option('--local', 'change only the file in the --certs directory, for nodes that use it; needs no cluster', false)
     .action((who: string, flags: DenyFlags) => finish(deny(who, flags)));
   addConnect(certs.command('denied'))
@@ -105,10 +109,10 @@ async function init(flags: InitFlags): Promise<number> {
 }
 
 async function show(files: readonly string[], { certs, json }: CommonFlags & JsonFlags): Promise<number> {
-  const denied = new Set(readDenyList(certs));
+  const denied = revokedIn(certs);
   const rows = (files.length === 0 ? certificatesIn(certs) : files).map((file) => {
     const info = readCertificate(file);
-    return { file, ...info, denied: denied.has(info.fingerprint) };
+    return { file, ...info, denied: isListed(info, denied) };
   });
   if (json) printJson(rows);
   else {
@@ -134,6 +138,10 @@ async function denied(flags: ConnectFlags): Promise<number> {
   else {
     const columns = [
       { title: 'FINGERPRINT', value: ({ fingerprint }: DeniedCertificate) => fingerprint },
+      {
+        title: 'KEY',
+        value: ({ keyFingerprint }: DeniedCertificate) => keyFingerprint?.slice(0, 16) ?? 'not seen yet',
+      },
       { title: 'NOTE', value: ({ note }: DeniedCertificate) => note },
     ];
     print(formatTable(columns, certificates));
@@ -151,7 +159,7 @@ async function deny(who: string, flags: DenyFlags): Promise<number> {
     throw new FlotillaError('CERT_MISSING', `${why}${shared}; see \`flotilla certs show\``);
   }
   const note = flags.note ?? (file === undefined ? '' : who);
-  const entry = parseFingerprint(fingerprint, 'fingerprint');
+  const entry = resolveFingerprint(flags.certs, certificate ?? who);
   const result = flags.undo ? await readmit(entry, flags) : await revoke(entry, note, certificate?.identity?.id, flags);
   if (flags.json) printJson({ fingerprint, ...result });
   else print(`${flags.undo ? 'accepted again:' : 'denied'} ${fingerprint}`);
@@ -173,14 +181,14 @@ function adviseRotation(certificate: CertificateInfo | undefined): void {
 
 /** Changes the file last, because nodes that use it would enforce a denial that the directors reject. */
 async function revoke(
-  fingerprint: string,
+  certificate: Fingerprints,
   note: string,
   holder: string | undefined,
   flags: DenyFlags,
 ): Promise<{ added: boolean }> {
-  await updateCluster(flags, (admin) => admin.denyCertificate(fingerprint, note, ADMIN_TIMEOUT), holder);
+  await updateCluster(flags, (admin) => admin.denyCertificate(certificate, note, ADMIN_TIMEOUT), holder);
   try {
-    return { added: addToDenyList(flags.certs, fingerprint, note) };
+    return { added: addToDenyList(flags.certs, certificate, note) };
   } catch (error) {
     if (flags.local || !(error instanceof FlotillaError)) throw error;
     throw new FlotillaError(error.code, `the cluster has denied the certificate, but ${error.message}`);
@@ -188,14 +196,14 @@ async function revoke(
 }
 
 /** Changes the file first, because its entry may prevent the connection, and restores it if the request fails. */
-async function readmit(fingerprint: string, flags: DenyFlags): Promise<{ removed: boolean }> {
+async function readmit(certificate: Fingerprints, flags: DenyFlags): Promise<{ removed: boolean }> {
   const file = denyFileOf(flags.certs);
-  const before = readDenyList(flags.certs).includes(fingerprint) ? readFileSync(file) : undefined;
-  const removed = removeFromDenyList(flags.certs, fingerprint);
+  const before = existsSync(file) ? readFileSync(file) : undefined;
+  const removed = removeFromDenyList(flags.certs, certificate);
   try {
-    await updateCluster(flags, (admin) => admin.readmitCertificate(fingerprint, ADMIN_TIMEOUT));
+    await updateCluster(flags, (admin) => admin.readmitCertificate(certificate, ADMIN_TIMEOUT));
   } catch (error) {
-    if (before !== undefined) await writeAtomically(file, before, statSync(file).mode);
+    if (removed && before !== undefined) await writeAtomically(file, before, statSync(file).mode);
     throw error;
   }
   return { removed };

@@ -9,16 +9,16 @@ import {
   isEtcdWho,
 } from '../../access/index.js';
 import { type Clock, linkSignals, offAbort, onAbort, RpcError, waitAtMost } from '../../base/index.js';
+import { allFingerprints, isListed } from '../../certs/index.js';
 import { type LeaderContact, WatchRounds } from '../../registry/index.js';
-import { type CallContext, type Implementation, implement } from '../../rpc/index.js';
+import { type CallContext, CallingPeer, type Implementation, implement } from '../../rpc/index.js';
 import type { TicketKeys } from '../keys/ticket-keys.js';
 import type { AccessRecords } from './records.js';
+import { CHECK_TIMEOUT_MS, Revocations, type RevocationsDependencies } from './revocations.js';
 
-export interface AccessHandlersDependencies {
+export interface AccessHandlersDependencies extends RevocationsDependencies {
   readonly records: AccessRecords;
   readonly ticketKeys: Pick<TicketKeys, 'rotate'>;
-  /** Calls `deny`, unless the cluster would lose its majority without the director that uses this certificate. */
-  readonly guardDenial: (fingerprint: string, timeoutMs: number, deny: () => Promise<void>) => Promise<void>;
   readonly contact: Pick<LeaderContact, 'lost' | 'onLost'>;
   readonly clock: Clock;
   /** Aborted when the director stops serving. */
@@ -28,6 +28,7 @@ export interface AccessHandlersDependencies {
 /** Serves `flotilla.access`. */
 export function implementAccess(deps: AccessHandlersDependencies): Implementation {
   const { records } = deps;
+  const revocations = new Revocations(deps);
   const rounds = new WatchRounds(deps.clock);
   records.control.onChange(rounds.notify);
   deps.contact.onLost(rounds.notify);
@@ -57,14 +58,16 @@ export function implementAccess(deps: AccessHandlersDependencies): Implementatio
       records.demandAdministrator(peer);
       return { certificates: records.deniedCertificates };
     },
-    deny: async (certificate, context) => {
+    deny: async (request, context) => {
       const { peer } = context;
       records.demandAdministrator(peer);
-      if (certificate.fingerprint === peer.fingerprint) {
-        const remedy = 'deny it as another administrator, or with a new certificate for this one';
-        throw RpcError.of('INPUT_INVALID', `this request was made with that certificate; ${remedy}`);
+      const certificate = revocations.entryFor(request);
+      const revoked = new Set(allFingerprints(certificate));
+      if (isListed(CallingPeer.identityOf(peer), revoked)) {
+        const remedy = 'deny it as another administrator, or with a new key and certificate for this one';
+        throw RpcError.of('INPUT_INVALID', `this request was made with that certificate or its key; ${remedy}`);
       }
-      await deps.guardDenial(certificate.fingerprint, context.remainingMs() ?? CHECK_TIMEOUT_MS, async () => {
+      await deps.guardDenial(revoked, context.remainingMs() ?? CHECK_TIMEOUT_MS, async () => {
         context.signal.throwIfAborted();
         await records.deny(certificate);
       });
@@ -72,9 +75,9 @@ export function implementAccess(deps: AccessHandlersDependencies): Implementatio
       await deps.ticketKeys.rotate();
       return {};
     },
-    readmit: async ({ fingerprint }, { peer }) => {
+    readmit: async (certificate, { peer }) => {
       records.demandAdministrator(peer);
-      await records.readmit(fingerprint);
+      await revocations.readmit(certificate);
       return {};
     },
     limits: (_request, { peer }) => {
@@ -128,8 +131,9 @@ function requireLeader({ lost }: Pick<LeaderContact, 'lost'>): void {
 
 /** Clients need the deny list to distrust workers, but not the permissions of others. etcd users never call workers. */
 function stateFor({ state }: AccessControl, { peer }: CallContext): Partial<AccessState> {
-  const { rules = [], denied = [] } = state ?? {};
-  return { rules: peer.role === 'client' ? [] : rules.filter(({ who }) => !who.startsWith(ETCD_USERS)), denied };
+  const { rules = [], denied = [], digest } = state ?? {};
+  if (peer.role === 'client') return { rules: [], denied };
+  return { rules: rules.filter(({ who }) => !who.startsWith(ETCD_USERS)), denied, digest };
 }
 
 /** Resolves after the next change, after `timeoutMs`, or when `signal` is aborted. */
@@ -155,4 +159,3 @@ function changeOf(
 
 /** Longer than the default interval of lease renewals, so that their replies make a worker's heartbeats unnecessary. */
 const CONNECTION_HEARTBEAT_MS = 2 * ACCESS_HEARTBEAT_MS;
-const CHECK_TIMEOUT_MS = 10_000;

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import {
   type AccessControl,
   type AccessRule,
@@ -15,7 +16,9 @@ import {
   withEtcdAccounts,
 } from '../../access/index.js';
 import { type Clock, type Logger, RpcError } from '../../base/index.js';
+import { allFingerprints } from '../../certs/index.js';
 import {
+  jsonPut,
   KeyLimits,
   type KeyValue,
   LEVEL_KEY,
@@ -138,8 +141,20 @@ export class AccessRecords {
   }
 
   /** @throws RpcError as `MetadataStore.execute` */
-  async deny({ fingerprint, note }: DeniedCertificate): Promise<void> {
-    await writeRecord(this.deps.metadata, DENIED_PREFIX + fingerprint, { note });
+  async deny({ fingerprint, ...content }: DeniedCertificate): Promise<void> {
+    await writeRecord(this.deps.metadata, DENIED_PREFIX + fingerprint, content);
+  }
+
+  /** Replaces an entry of the deny list, unless it was changed or removed meanwhile. @throws RpcError as `MetadataStore.execute` */
+  async amendDenial(entry: DeniedCertificate, { fingerprint, ...content }: DeniedCertificate): Promise<void> {
+    if (this.denied.records.get(fingerprint) !== entry) return;
+    const key = DENIED_PREFIX + fingerprint;
+    await this.deps.metadata.execute({
+      type: 'txn',
+      compare: [{ target: 'modRevision', key, operator: '=', operand: this.denied.revisionOf(fingerprint) }],
+      thenOps: [jsonPut(key, content)],
+      elseOps: [],
+    });
   }
 
   /** @throws RpcError as `MetadataStore.execute` */
@@ -172,7 +187,10 @@ export class AccessRecords {
     const { who, rights } = rules.ruleFor({ role: 'client', id: 'etcd' }) ?? {};
     const anonymous = who === 'client:*' && JSON.stringify(rights) === ADMINISTRATOR_JSON ? [ANONYMOUS_RULE] : [];
     const all = withEtcdAccounts([...rules.all, ...anonymous], this.accounts);
-    this.control.replace({ rules: all, denied: [...this.denied.records.keys()] });
+    const denied = [...new Set(this.deniedCertificates.flatMap(allFingerprints))];
+    // The installed rules depend on a director's options and release, so they may differ although nothing has changed.
+    const stored = JSON.stringify([[...this.rules.records.values()], denied]);
+    this.control.replace({ rules: all, denied, digest: createHash('sha256').update(stored).digest('hex') });
   }
 }
 
@@ -191,8 +209,10 @@ function decodeAccount({ key, value }: KeyValue): EtcdAccountRecord | undefined 
 }
 
 function decodeDenied({ key, value }: KeyValue): DeniedCertificate {
-  const note = readJson(value, (json) => json.note);
-  return { fingerprint: key.slice(DENIED_PREFIX.length), note: typeof note === 'string' ? note : '' };
+  const { note, keyFingerprint, relatedFingerprints } = readJson(value, (json) => ({ ...json })) ?? {};
+  const entry = { fingerprint: key.slice(DENIED_PREFIX.length), note: typeof note === 'string' ? note : '' };
+  if (typeof keyFingerprint !== 'string' || !Array.isArray(relatedFingerprints)) return entry;
+  return { ...entry, keyFingerprint, relatedFingerprints };
 }
 
 /** The key ranges of these records, in key order. Backups contain them. */

@@ -1,6 +1,7 @@
 import type { AccessControl } from '../../access/index.js';
 import type { ClusterStatus } from '../../admin/index.js';
 import { nodeId, RpcError, type SocketAddress } from '../../base/index.js';
+import { allFingerprints } from '../../certs/index.js';
 import { Dashboard, type DashboardSource, type JobAction } from '../../dashboard/index.js';
 import { type AuditLog, type NodeReporter, type NodeRuntime, serveHttp } from '../../node/index.js';
 import type { HttpEndpoint } from '../../observability/index.js';
@@ -58,8 +59,8 @@ export async function openDirectorHttp(
     accepts: (certificate) => {
       const facts = readPeerCertificate(certificate);
       if (typeof facts === 'string') return false;
-      const { notAfterMs, fingerprint } = facts.identity;
-      return certificateDateMs(clock) <= notAfterMs && !director.isDenied(fingerprint);
+      const isDenied = allFingerprints(facts.identity).some((fingerprint) => director.isDenied(fingerprint));
+      return certificateDateMs(clock) <= facts.identity.notAfterMs && !isDenied;
     },
     onForbidden: (certificate, call) => {
       const facts = certificate === undefined ? undefined : readPeerCertificate(certificate);

@@ -138,6 +138,11 @@ export class FallbackEndpoint implements NodeEndpoint {
     for (const part of this.parts) part.denyCertificates(fingerprints);
   }
 
+  /** Covers the protocols that listen, which are open from the start. @internal */
+  onVerified(listener: (peer: PeerIdentity) => void): void {
+    for (const part of this.parts) part.onVerified?.(listener);
+  }
+
   /** Reloads the certificate files, and returns whether anything changed. */
   async reloadTls(): Promise<boolean> {
     return (await Promise.all(this.parts.map((part) => part.reloadTls?.()))).includes(true);

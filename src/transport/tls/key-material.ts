@@ -1,4 +1,5 @@
 import { createHash, type X509Certificate } from 'node:crypto';
+import { dirname } from 'node:path';
 import {
   type Clock,
   certifies,
@@ -16,6 +17,7 @@ import {
   parseCredentials,
   parseDenyList,
   parseFingerprint,
+  revokedIn,
   type UsageProblems,
   usageProblems,
 } from '../../certs/index.js';
@@ -92,7 +94,7 @@ export async function loadTlsMaterial(options: TlsOptions, clock: Clock, previou
   const { identity } = fields;
   const issuerExpiry = issuerExpiryOf(credentials);
   // Under any fake timers, a test can check that an expired certificate is rejected when it is loaded.
-  const problem = validityProblem(fields, NONE, Math.max(certificateDateMs(clock), clock.wallMs()));
+  const problem = validityProblem(fields, Math.max(certificateDateMs(clock), clock.wallMs()));
   if (problem !== undefined) {
     const advice =
       expiredIssuerProblem(issuerExpiry, certificateDateMs(clock)) ??
@@ -148,7 +150,7 @@ export async function loadDenyList(options: TlsOptions): Promise<ReadonlySet<str
   const text = await readText(denyFile).catch((error: unknown) =>
     isMissingFile(error) ? '' : Promise.reject(invalid(messageOf(error), error)),
   );
-  return new Set(parseDenyList(text, denyFile));
+  return revokedIn(dirname(denyFile), parseDenyList(text, denyFile));
 }
 
 /** Whether both have the same certificates and key. */

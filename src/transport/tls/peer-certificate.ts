@@ -1,6 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import {
   certifies,
+  Listeners,
   messageOf,
   type NodeId,
   type NodeRole,
@@ -8,6 +9,7 @@ import {
   type PeerIdentity,
   parseIdentityUri,
 } from '../../base/index.js';
+import { type Fingerprints, isListed, readFingerprints } from '../../certs/index.js';
 import { type CertificatePurpose, PeerChain } from './certificate-chain.js';
 
 /** The fields of a certificate that this node uses. */
@@ -31,7 +33,7 @@ export interface PeerExpectation {
 export interface PeerTrust {
   /** The trusted CAs. The array is replaced, never mutated. */
   readonly authorities: readonly X509Certificate[];
-  /** The fingerprints of denied certificates. */
+  /** The fingerprints of denied certificates and keys. */
   readonly denied: ReadonlySet<string>;
 }
 
@@ -42,6 +44,8 @@ export interface PeerTrust {
  * Results are cached for the 512 most recently used chains, so that a known peer costs no signature check.
  */
 export class PeerCertificates {
+  /** Receives each certificate whose chain is trusted, even if it is denied. */
+  readonly onVerified = new Listeners<[PeerIdentity]>();
   private readonly known = new Map<string, CertificateFields>();
   private readonly knownMax = 512;
 
@@ -60,7 +64,7 @@ export class PeerCertificates {
     if (typeof fields === 'string') return reject(fields);
     const { identity } = fields;
     const name = `${identity.role} ${identity.id}`;
-    const problem = validityProblem(fields, trust.denied, wallMs);
+    const problem = validityProblem(fields, wallMs);
     if (problem !== undefined) return reject(`the certificate of ${name} ${problem}`);
     if (expected.role !== undefined && identity.role !== expected.role) {
       return reject(`the peer's certificate is for ${name}, expected a ${expected.role}`);
@@ -73,6 +77,8 @@ export class PeerCertificates {
     const distrust = peerChainProblem(identity, trust, wallMs);
     if (distrust !== undefined) return reject(distrust);
     this.remember(key, fields);
+    this.onVerified.emit(identity);
+    if (isListed(identity, trust.denied)) return reject(`the certificate of ${name} is on the deny list`);
     return { accepted: true, identity };
   }
 
@@ -99,13 +105,8 @@ export function whyRejected(peer: PeerIdentity, trust: Pick<PeerTrust, 'denied'>
   return problem ?? (chains.has(peer) ? peerChainProblem(peer, trust as PeerTrust, wallMs) : undefined);
 }
 
-/** Returns why a certificate may not be used, or `undefined` if it may. */
-export function validityProblem(
-  fields: CertificateFields,
-  denied: ReadonlySet<string>,
-  wallMs: number,
-): string | undefined {
-  if (denied.has(fields.identity.fingerprint)) return 'is on the deny list';
+/** Returns why a certificate is not valid at this time, or `undefined` if it is. */
+export function validityProblem(fields: CertificateFields, wallMs: number): string | undefined {
   if (wallMs > fields.identity.notAfterMs) return `expired at ${new Date(fields.identity.notAfterMs).toISOString()}`;
   if (wallMs < fields.notBeforeMs) return `is not valid before ${new Date(fields.notBeforeMs).toISOString()}`;
   return undefined;
@@ -114,8 +115,10 @@ export function validityProblem(
 /** Parses a certificate in DER or PEM. Returns a description of the problem if that fails. */
 export function readCertificate(certificate: X509Certificate | Uint8Array | string): CertificateFields | string {
   let parsed: X509Certificate;
+  let fingerprints: Fingerprints;
   try {
     parsed = certificate instanceof X509Certificate ? certificate : new X509Certificate(certificate);
+    fingerprints = readFingerprints(parsed);
   } catch (error) {
     return `it cannot be read: ${messageOf(error)}`;
   }
@@ -133,7 +136,7 @@ export function readCertificate(certificate: X509Certificate | Uint8Array | stri
       role: identity.role,
       organizations: organizationsIn(parsed.subject),
       notAfterMs: Date.parse(parsed.validTo),
-      fingerprint: parsed.fingerprint256.replaceAll(':', '').toLowerCase(),
+      ...fingerprints,
     },
     notBeforeMs: Date.parse(parsed.validFrom),
   };
@@ -149,7 +152,7 @@ export function reasonToDisconnect(
   denied: ReadonlySet<string>,
   wallMs: number,
 ): string | undefined {
-  const isDenied = denied.has(peer.fingerprint);
+  const isDenied = isListed(peer, denied);
   if (!isDenied && wallMs <= peer.notAfterMs) return undefined;
   return `the certificate of ${peer.role} ${peer.id} ${isDenied ? 'is on the deny list' : 'has expired'}`;
 }

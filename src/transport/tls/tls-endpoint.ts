@@ -86,6 +86,11 @@ export abstract class TlsEndpoint<Tls extends EndpointCredentials, Live extends 
     this.checkCertificates();
   }
 
+  /** @internal */
+  onVerified(listener: (peer: PeerIdentity) => void): void {
+    this.tls.certificates.onVerified.add(listener);
+  }
+
   /**
    * Reloads the certificate files, and closes connections whose peer is now on the deny list. Connections that began with another
    * certificate or a removed CA are reported as worn out. If the files are unusable, the error is logged and the old ones stay in use.

@@ -48,8 +48,9 @@ describe('renewing the certificates of a directory', () => {
     const after = new X509Certificate(readFileSync(file));
     expect(daysLeft(file)).to.equal(90);
     expect(ca.issued(after) && after.publicKey.equals(before.publicKey)).to.equal(true);
-    for (const field of ['subject', 'subjectAltName', 'keyUsage'] as const)
-      expect(after[field]).to.deep.equal(before[field]);
+    for (const field of ['subject', 'keyUsage'] as const) expect(after[field]).to.deep.equal(before[field]);
+    const predecessor = before.fingerprint256.replaceAll(':', '').toLowerCase();
+    expect(after.subjectAltName).to.equal(`${before.subjectAltName}, URI:urn:flotilla:renews:${predecessor}`);
     expect(await renew()).to.match(/kept +gateway.crt$/);
   });
 
