@@ -24,6 +24,7 @@ export class AccessControl implements AccessPolicy {
   expired: string | undefined;
   /** Only directors fill it. @internal */
   readonly seen = new SeenCertificates();
+  private readonly expiries = new Map<object, string>();
   private current: AccessState | undefined;
   private rules: AccessRules | undefined;
   private denied: ReadonlySet<string> = new Set();
@@ -75,10 +76,13 @@ export class AccessControl implements AccessPolicy {
     return true;
   }
 
-  /** @param reason why the rules are too old to admit calls; `undefined` if they are not @internal */
-  setExpired(reason: string | undefined): void {
-    if (reason === this.expired) return;
-    this.expired = reason;
+  /** @param reason why `owner` finds the rules too old to admit calls; `undefined` if it does not @internal */
+  setExpired(owner: object, reason: string | undefined): void {
+    if (reason === undefined) this.expiries.delete(owner);
+    else this.expiries.set(owner, reason);
+    const [first] = this.expiries.values();
+    if (first === this.expired) return;
+    this.expired = first;
     this.changed();
   }
 

@@ -27,8 +27,8 @@ export interface AccessFollowerDependencies {
   readonly channels: ChannelPool;
   /** Backoff between attempts while no director can be reached. */
   readonly reconnect: BackoffOptions;
-  /** Is notified of each state, and closed with the follower. Default: the rules never expire. @internal */
-  readonly expiry?: { confirm(requestedMs: number): void; close(): void } | undefined;
+  /** Are notified of each state and of each lost director, and closed with the follower. Default: the rules never expire. @internal */
+  readonly expiries?: readonly { confirm(requestedMs: number): void; onLost?(): void; close(): void }[];
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -39,6 +39,9 @@ export interface AccessFollowerDependencies {
  * state applies, unless it expires.
  */
 export class AccessFollower {
+  /** Whether the current watch has delivered a state. @internal */
+  isFollowing = false;
+  private receivedMs = 0;
   private readonly deps: AccessFollowerDependencies;
   private readonly ended = new AbortController();
   private running: Promise<void> | undefined;
@@ -56,6 +59,11 @@ export class AccessFollower {
     this.backoff = new Backoff(deps, deps.reconnect);
   }
 
+  /** The time since a director has last sent a state. @internal */
+  get stateAgeMs(): number {
+    return processHealth(this.deps.clock).leaseClock.nowMs() - this.receivedMs;
+  }
+
   start(): void {
     this.running ??= this.run();
   }
@@ -68,7 +76,7 @@ export class AccessFollower {
   async known(timeoutMs: number): Promise<void> {
     const { control, clock, director } = this.deps;
     if (control.state !== undefined) return;
-    if (this.watched === undefined) this.restart();
+    this.skipBackoff();
     await waitAtMost(clock, timeoutMs, this.firstState.promise, this.ended.signal);
     if (control.state !== undefined) return;
     const { limitError } = this;
@@ -97,12 +105,17 @@ export class AccessFollower {
     this.ended.abort();
     this.attempt.abort();
     await this.running;
-    this.deps.expiry?.close();
+    for (const expiry of this.deps.expiries ?? []) expiry.close();
   }
 
   /** Requests the current state now. @internal */
   restart(): void {
     this.attempt.abort();
+  }
+
+  /** Tries again now, but does not interrupt an attempt. @internal */
+  skipBackoff(): void {
+    if (this.watched === undefined) this.restart();
   }
 
   private async run(): Promise<void> {
@@ -138,7 +151,7 @@ export class AccessFollower {
     // Only a starting node is in a hurry. Later, a new handshake every second would add to the load of a slow director.
     const first = control.state === undefined ? watchAnswer(channel, clock) : undefined;
     const moving = this.restartOnMove(address);
-    const requestedMs = clock.nowMs();
+    const requestedMs = processHealth(clock).leaseClock.nowMs();
     try {
       const options = {
         priority: 'control',
@@ -157,6 +170,8 @@ export class AccessFollower {
         this.backoff.reset();
       }
     } finally {
+      this.isFollowing = false;
+      for (const expiry of this.deps.expiries ?? []) expiry.onLost?.();
       idle.stop();
       first?.cancel();
       moving.cancel();
@@ -175,10 +190,12 @@ export class AccessFollower {
     return { cancel: () => timer.cancel() };
   }
 
-  /** @param requestedMs the state includes all changes that were made before this time */
+  /** @param requestedMs the state includes all changes that were made before this time of the lease clock */
   private use(state: AccessState, requestedMs: number): void {
+    this.isFollowing = true;
+    this.receivedMs = processHealth(this.deps.clock).leaseClock.nowMs();
     this.deps.control.replace(state);
-    this.deps.expiry?.confirm(requestedMs);
+    for (const expiry of this.deps.expiries ?? []) expiry.confirm(requestedMs);
     this.firstState.resolve();
   }
 }

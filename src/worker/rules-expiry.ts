@@ -1,5 +1,5 @@
 import type { AccessControl } from '../access/index.js';
-import type { Clock, Timer } from '../base/index.js';
+import { type Clock, processHealth, type Timer } from '../base/index.js';
 
 /**
  * Lets a worker's access rules expire unless directors keep confirming them (`lease.staleRulesMsMax`).
@@ -23,20 +23,21 @@ export class RulesExpiry {
     this.refresh = refresh;
   }
 
-  /** The rules include all changes that were made before `requestedMs`. */
+  /** The rules include all changes that were made before `requestedMs` on the lease clock, which also runs during a suspension. */
   confirm(requestedMs: number): void {
     if (requestedMs === this.confirmedMs) return;
     const { clock, control, staleMsMax } = this;
-    const leftMs = requestedMs + staleMsMax - clock.nowMs();
+    const { leaseClock } = processHealth(clock);
+    const dueMs = requestedMs + staleMsMax;
     const reason = `no director has confirmed the access rules for ${staleMsMax} ms (lease.staleRulesMsMax)`;
     this.confirmedMs = requestedMs;
     this.close();
     this.timers = [
       // The pause counts from the reply, so that slow directors get fewer requests.
-      clock.setTimer(REFRESH_RATIO * staleMsMax, this.refresh, { unref: true }),
-      clock.setTimer(Math.max(0, leftMs), () => control.setExpired(reason), { unref: true }),
+      leaseClock.setTimerAt(leaseClock.nowMs() + REFRESH_RATIO * staleMsMax, this.refresh),
+      leaseClock.setTimerAt(dueMs, () => control.setExpired(this, reason)),
     ];
-    control.setExpired(leftMs > 0 ? undefined : reason);
+    control.setExpired(this, dueMs > leaseClock.nowMs() ? undefined : reason);
   }
 
   close(): void {

@@ -50,6 +50,7 @@ import { drainOnSignal } from './drain-on-signal.js';
 import { WorkerGossip } from './gossip.js';
 import { WorkerJobs } from './jobs.js';
 import { advertisedAddress, type CheckedWorkerOptions, checkOptions, type WorkerOptions } from './options.js';
+import { implementPeerRules, PeerRules } from './peer-rules.js';
 import { Probes } from './probes.js';
 import { ReadinessAnnouncer } from './readiness/announcer.js';
 import { UnreadyCauses } from './readiness/causes.js';
@@ -96,6 +97,7 @@ export class Worker implements AsyncDisposable {
   private readonly access: AccessControl;
   private readonly audit: AuditLog;
   private readonly accessFollower: AccessFollower;
+  private readonly peerRules: PeerRules;
   private readonly nodeClient: NodeClient;
   /** Takes and reports jobs. With `nodeClient`, every worker that runs jobs would receive the changes of all others. */
   private readonly jobClient: NodeClient;
@@ -155,6 +157,13 @@ export class Worker implements AsyncDisposable {
     this.tickets = this.newTicketRenewal(options);
     this.announcer = new ReadinessAnnouncer(runtime, () => this.registration.publish());
     this.access.denyAt([endpoint, bulkEndpoint]);
+    this.peerRules = new PeerRules({
+      runtime,
+      control: this.access,
+      follower: () => this.accessFollower,
+      channels: this.channels,
+      peers: () => this.gossip?.otherWorkers() ?? [],
+    });
     this.accessFollower = this.newAccessFollower(options);
     // Nothing closes a worker whose constructor throws, so whatever starts a timer comes last.
     this.reporter = new NodeReporter({
@@ -242,7 +251,7 @@ export class Worker implements AsyncDisposable {
     return this.http?.address;
   }
 
-  /** Whether the cluster or this node denies the certificate with this SHA-256 fingerprint (lower-case hex). */
+  /** Whether the cluster or this node denies the certificate or key with this SHA-256 fingerprint (lower-case hex). */
   isDenied(fingerprint: string): boolean {
     return this.runtime.endpoint.trust.denied.has(fingerprint);
   }
@@ -511,6 +520,7 @@ export class Worker implements AsyncDisposable {
           instance: this.instance,
           unready: () => this.unready,
         }),
+        implementPeerRules(() => this.peerRules.report),
         lateImplementation(GossipService, () => this.gossip?.node?.service, 'the node does not gossip yet'),
       ],
       clock,
@@ -536,8 +546,10 @@ export class Worker implements AsyncDisposable {
       channels: this.channels,
       director: () => this.registration.directors.current,
       reconnect: settings.reconnect,
-      expiry:
-        staleRulesMsMax > 0 ? new RulesExpiry(this.access, this.runtime.clock, staleRulesMsMax, refresh) : undefined,
+      expiries: [
+        this.peerRules,
+        ...(staleRulesMsMax > 0 ? [new RulesExpiry(this.access, this.runtime.clock, staleRulesMsMax, refresh)] : []),
+      ],
     });
   }
 
