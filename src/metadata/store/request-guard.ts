@@ -296,7 +296,8 @@ function checkQueueWrites(command: KvCommand, user: MetadataUser, owner: LeaseOw
   if (command.type !== 'put' && command.type !== 'delete') return;
   const range = command.type === 'put' ? singleKey(command.key) : command.range;
   if (!isWithin(OWN_PREFIX, range) || !QUEUE_PREFIXES.some((prefix) => touches(prefix, range))) return;
-  const lease = Number.parseInt(range.from.slice(range.from.lastIndexOf('/') + 1), 16);
+  // The ids of owned leases have 53 bits. Others, such as those of etcd clients, have no owner.
+  const lease = Number.parseInt(/\/(1[0-9a-f]{13})$/.exec(range.from)?.[1] ?? '0', 16);
   if (!isSingleKey(range) || !mayUseLease(lease, owner)) user.demand('administer');
 }
 

@@ -47,6 +47,8 @@ describe('etcd: client permissions', () => {
     expect(Number((await client.call<{ count: number }>('KV.Range', { ...all, limit: 1 })).count)).to.equal(2);
     expect(Number((await client.call<{ deleted: number }>('KV.DeleteRange', all)).deleted)).to.equal(2);
     expect(await operator.metadata.count({ prefix: 'flotilla/' })).to.equal(2);
+    const entry = { key: key('flotilla/locks/ledger/694d77aa9e38260f') };
+    for (const path of ['KV.Put', 'KV.DeleteRange']) expect(await client.failure(path, entry)).to.equal('no failure');
     await lock.release();
     audit.length = 0;
   });

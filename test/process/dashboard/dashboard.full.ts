@@ -55,9 +55,9 @@ describe('the dashboard in a browser', () => {
     await worker.sees(/^flotilla: ready role=worker/m);
   }
 
-  async function connect(): Promise<ClusterClient> {
+  async function connect(id = 'client'): Promise<ClusterClient> {
     const dir = `${directors.sandbox.dir}/certs`;
-    const tls = await ensureNodeCertificate({ dir, role: 'client', id: 'client' });
+    const tls = await ensureNodeCertificate({ dir, role: 'client', id });
     return await ClusterClient.connect({ directors: IDS.map((id) => directors.address(id)), tls });
   }
 
@@ -137,7 +137,7 @@ describe('the dashboard in a browser', () => {
   });
 
   it('shows actors and schedules, with errors as text', async () => {
-    await using client = await connect();
+    await using client = await connect('operator');
     const lastError = { scheduledAtMs: 0, message: '<b>no space</b>' };
     const state = { format: 2, timetable: 'every 1 h', settledUntilMs: 0, paused: true, lastError };
     await client.metadata.put('flotilla/schedules/report/state', { json: state });

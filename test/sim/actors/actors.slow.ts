@@ -229,7 +229,7 @@ describe('actors', () => {
     expect((await failure(kept!.save(6))).message).to.match(/cannot save for a call that has ended/);
     script = (cell) => cell.clear();
     await run(at().run());
-    expect(await run(client.metadata.count({ prefix: 'flotilla/actors/cell/state/' }))).to.equal(0);
+    expect(await run(cluster.operator.metadata.count({ prefix: 'flotilla/actors/cell/state/' }))).to.equal(0);
   });
 
   it('load again with a higher token after a save with an unknown outcome', async () => {
@@ -299,9 +299,9 @@ describe('actors', () => {
 
   it('do not read a state of another format', async () => {
     await start(1);
-    await run(client.metadata.put('flotilla/actors/cell/state/a', Uint8Array.of(4, 0)));
+    await run(cluster.operator.metadata.put('flotilla/actors/cell/state/a', Uint8Array.of(4, 0)));
     expect((await failure(at().add(1))).message).to.match(/has format 4, but this version reads format 3/);
-    await run(client.metadata.put('flotilla/actors/cell/state/b', Uint8Array.of(1, 7)));
+    await run(cluster.operator.metadata.put('flotilla/actors/cell/state/b', Uint8Array.of(1, 7)));
     expect(await run(at('b').get())).to.equal(7);
   });
 
