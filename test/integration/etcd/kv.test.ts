@@ -50,6 +50,8 @@ describe('etcd: keys', () => {
 
   it('are read by a transaction without a log entry, unless it may write', async () => {
     await put('t/a', 'x'.repeat(100_000));
+    const revision = async (): Promise<number> => (await range('t/a', '')).header.revision;
+    const earlier = await revision();
     const entries = () => director.metrics().find(({ name }) => name === 'raft_commands_total')?.samples[0]?.value;
     const compare = [{ target: 3, result: 0, key: key('t/a'), value: Buffer.from('x'.repeat(100_000)) }];
     const read = { request_range: { key: key('t/a') } };
@@ -59,7 +61,9 @@ describe('etcd: keys', () => {
       succeeded: boolean;
       responses: { response_range?: RangeReply; response_txn?: { responses: { response_range?: RangeReply }[] } }[];
     }>('KV.Txn', { compare, success: [read, inner], failure: [read] });
-    expect([succeeded, header.revision]).to.deep.equal([true, (await range('t/a', '')).header.revision]);
+    expect(succeeded).to.equal(true);
+    // The director may write one of its own records at any time.
+    expect(header.revision).to.be.within(earlier, await revision());
     expect(responses[0]?.response_range?.kvs[0]?.value).to.have.length(100_000);
     expect(responses[1]?.response_txn?.responses[0]?.response_range?.kvs[0]?.value).to.have.length(100_000);
     // The director proposes a few internal commands, so one transaction would be inconclusive.
