@@ -145,6 +145,14 @@ describe('the send queue of a connection', () => {
     }
   });
 
+  it('continues after it has been empty', async () => {
+    const link = new Link();
+    for (const each of [message(MiB), message(2 * MiB)]) {
+      link.add(each);
+      expect(await link.round()).to.eql([each]);
+    }
+  });
+
   it('polls for memory with one timer, until there is some', async () => {
     const link = new Link();
     link.memory.freeBytes = 0;
@@ -254,6 +262,14 @@ describe('the send queue of a connection', () => {
       link.clock.standStill(1);
       link.miss(MiB, 10);
       expect(link.queue.admits(reply)).to.equal(true);
+    });
+
+    it('extends an overload to a smaller reply with a longer timeout', () => {
+      const link = new Link();
+      link.miss(MiB, 10);
+      link.miss(100 * KiB, 1_000);
+      link.clock.standStill(999);
+      expect(link.queue.admits(reply)).to.equal(false);
     });
 
     it('sends similar replies one at a time, the newest first, and others alongside', async () => {
