@@ -31,11 +31,13 @@ describe('jobs', () => {
       expect(await (await cover(undefined)).result()).to.equal(1);
     });
 
-    it(`in ${where} match their children by id with matchBy`, async () => {
+    it(`in ${where} match their children by id with matchBy, and number those without an id`, async () => {
       await using cluster = await Cluster.local({ workers: 0, services: [], logger: silentLogger });
       await cluster.addWorker({ services: [service] });
-      const { reprint } = jobs(await cluster.client()).service(Book);
+      const { reprint, copies } = jobs(await cluster.client()).service(Book);
       for (const page of [1, 2]) expect(await (await reprint(page)).result()).to.equal(2);
+      const ids = await (await copies(undefined)).result();
+      expect(ids.map((id) => id.split('-').at(-1))).to.deep.equal(['0', '1']);
     });
   }
 });
