@@ -1,0 +1,104 @@
+/** A service that keeps its tenants apart as a user would, and makes the usual mistakes. */
+import * as v from 'valibot';
+import { defineActor, implementActor } from '../../../src/actors/index.js';
+import { userOf } from '../../../src/http/index.js';
+import {
+  batched,
+  type CallContext,
+  declaredError,
+  defineService,
+  implement,
+  RpcError,
+  serverStream,
+  unary,
+  withErrors,
+} from '../../../src/index.js';
+import { jobs } from '../../../src/jobs/index.js';
+import { marker } from './markers.js';
+
+const idempotent = true;
+const Pin = v.object({ pin: v.number() });
+
+/** The input of a parent: the id of its child, and a text to pass on. */
+interface Order {
+  readonly child: string;
+  readonly text?: string;
+}
+
+const METHODS = {
+  echo: unary<string, string>({ idempotent }),
+  charge: unary<string, string>(),
+  statement: unary<string, string>({ idempotent }),
+  lines: serverStream<string, string>({ idempotent }),
+  statements: batched<string, string>({ sizeMax: 8, idempotent }),
+  decline: unary<string, never>(),
+  viaInput: unary<Order, string>({ idempotent }),
+  viaCaller: unary<Order, string>({ idempotent }),
+  login: unary({ input: Pin }),
+  findRow: withErrors(unary<string, never>(), { NOT_FOUND: v.object({ name: v.string() }) }),
+  badOutput: unary({ input: v.string(), output: Pin }),
+  badNestedInput: unary<string, unknown>(),
+  badUpstream: unary<string, never>(),
+};
+
+export const Bank = defineService('bank', METHODS);
+/** The same methods in a thread pool. */
+export const Branch = defineService('branch', METHODS);
+
+/** The user behind the gateway, the tenant that a parent has named, or the client itself. */
+function tenantOf(context: CallContext): string {
+  return userOf(context) ?? context.headers.tenant ?? context.peer.id;
+}
+
+const accountOf = (context: CallContext) => marker(tenantOf(context), 'account');
+const columnOf = (context: CallContext) => marker(tenantOf(context), 'column');
+
+function implementBank(service: typeof Bank) {
+  return implement(service, {
+    echo: (text) => text,
+    charge: (text) => text,
+    statement: (_month, context) => accountOf(context),
+    async *lines(_month, context) {
+      yield accountOf(context);
+    },
+    statements: (_months, { calls }) => calls.map(accountOf),
+    decline(_month, context) {
+      throw new RpcError('FAILED_PRECONDITION', 'the account is closed', { details: { account: accountOf(context) } });
+    },
+    async viaInput({ child, text = '' }, parent): Promise<string> {
+      return await (await jobs(parent.client).service(Bank).echo(text, { id: child, parent })).result();
+    },
+    async viaCaller({ child }, parent): Promise<string> {
+      // The user of a gateway reaches the child automatically.
+      const headers = userOf(parent) === undefined ? { tenant: parent.peer.id } : {};
+      return await (await jobs(parent.client).service(Bank).statement('may', { id: child, parent, headers })).result();
+    },
+    login: () => true,
+    findRow(_name, context) {
+      const row = { name: accountOf(context), passwordHash: columnOf(context) };
+      throw declaredError(METHODS.findRow, 'NOT_FOUND', 'the user is deleted', { details: row });
+    },
+    badOutput: (_input, context) => ({ pin: columnOf(context) }) as never,
+    badNestedInput: (_input, context): Promise<unknown> =>
+      context.client.service(Bank).login({ pin: columnOf(context) } as never),
+    badUpstream(_input, context) {
+      const headers = { authorization: `Bearer ${columnOf(context)}` };
+      const cause = Object.assign(new Error('status 502'), { config: { headers } });
+      throw Object.assign(new Error('no rates', { cause }), { headers });
+    },
+  });
+}
+
+export const bank = implementBank(Bank);
+export const branch = implementBank(Branch as unknown as typeof Bank);
+
+/** One actor holds a box for each tenant, and shows a caller only its own. */
+export const Vault = defineActor('vault', { deposit: unary<string, void>(), open: unary<void, string | undefined>() });
+
+export const vaults = implementActor(Vault, {
+  state: (): Record<string, string> => ({}),
+  handlers: {
+    deposit: (vault, text, context) => vault.save({ ...vault.state, [tenantOf(context)]: text }),
+    open: (vault, _input, context) => vault.state[tenantOf(context)],
+  },
+});

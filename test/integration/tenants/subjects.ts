@@ -1,0 +1,220 @@
+/** What one tenant can own, and what the other can try with the same id. */
+import { setTimeout } from 'node:timers/promises';
+import { type JobMethod, jobs } from '../../../src/jobs/index.js';
+import { until } from '../cluster/support.js';
+import { Bank, Branch, Vault } from './bank.js';
+import type { Party } from './party.js';
+
+/** Something that a tenant has begun. */
+export interface Work {
+  /** Reads the outcome, as often as asked. It contains a marker of the tenant. */
+  outcome(): Promise<unknown>;
+  /** What the other tenant can try against it. */
+  readonly moves?: Moves;
+}
+
+export interface Subject {
+  begin(party: Party, id: string, service: string): Promise<Work>;
+  /** Whether the outcome is an error that contains no marker at all. */
+  readonly isMistake?: boolean;
+}
+
+export type Moves = Record<string, (other: Party) => unknown>;
+
+type InputOf = (party: Party, id: string) => unknown;
+
+const ownInput: InputOf = (party) => party.input;
+const sameInput: InputOf = () => 'may';
+/** Ids that differ keep the parents apart, so that only their children collide. */
+const order: InputOf = (party, id) => ({ child: id, text: party.input });
+
+function call(method: string, inputOf = sameInput): Subject {
+  const begin = async (party: Party, id: string, service: string) => ({
+    outcome: () => party.client.callWorker(`${service}.${method}`, inputOf(party, id)),
+  });
+  return { begin };
+}
+
+const STREAM: Subject = {
+  begin: async ({ client }, _id, service) => ({
+    async outcome() {
+      const lines: string[] = [];
+      for await (const line of client.service(service === 'bank' ? Bank : Branch).lines('may')) lines.push(line);
+      return lines;
+    },
+  }),
+};
+
+function httpCall(method: string, inputOf = sameInput): Subject {
+  const begin = async (party: Party, id: string, service: string) => ({
+    outcome: () => party.http('POST', `/${service}/${method}`, inputOf(party, id)),
+  });
+  return { begin };
+}
+
+/** Every client may read the result of a job that depends only on its input, if it asks for that job by its id. */
+function inputMoves(name: string, id: string): Moves {
+  const of = (party: Party): JobMethod => jobs(party.client).method(name);
+  const transaction = { do: [{ put: `orders/${id}`, value: 'paid' }] };
+  return {
+    'submits in bulk': async (other) => (await of(other).all([{ id, input: other.input }]))[0]?.result(),
+    'submits with a transaction': async (other) => (await of(other)(other.input, { id, transaction })).result(),
+    'reads the input': (other) => of(other).get(id).input(),
+  };
+}
+
+function readMoves(name: string, id: string): Moves {
+  const of = (party: Party): JobMethod => jobs(party.client).method(name);
+  return {
+    'submits by id alone': async (other) => (await of(other)('may', { id, matchBy: 'id' })).result(),
+    'reads the input': (other) => of(other).get(id).input(),
+    'reads the result': (other) => of(other).get(id).result(),
+    'reads the status': (other) => of(other).get(id).status(),
+    'follows the progress': async (other) => {
+      for await (const update of of(other).get(id).progress()) other.received.push(update);
+    },
+    lists: (other) => of(other).list(),
+  };
+}
+
+function personalMoves(name: string, id: string): Moves {
+  const of = (party: Party): JobMethod => jobs(party.client).method(name);
+  return {
+    ...readMoves(name, id),
+    cancels: (other) => of(other).get(id).cancel(),
+    removes: (other) => of(other).get(id).remove(),
+    'cancels all': (other) => of(other).cancelAll({ state: 'delayed' }),
+    retries: (other) => of(other).get(id).retry(),
+  };
+}
+
+function job(method: string, inputOf: InputOf, movesOf: typeof inputMoves): Subject {
+  return {
+    async begin(party, id, service) {
+      const name = `${service}.${method}`;
+      const submit = jobs(party.client).method(name);
+      // An earlier job shows whether the method depends on its caller, and the delay lets moves find a waiting job.
+      await party.attempt(async () => (await submit(inputOf(party, id), { attempts: 1 })).result());
+      const handle = await submit(inputOf(party, id), { id, attempts: 1, delayMs: 20 });
+      return { outcome: () => handle.result(), moves: movesOf(name, id) };
+    },
+  };
+}
+
+function parent(method: string, childMoves: (id: string) => Moves): Subject {
+  return {
+    async begin(party, id, service) {
+      const submit = jobs(party.client).method(`${service}.${method}`);
+      const handle = await submit(order(party, id), { id: `${party.name}/${id}` });
+      await handle.result();
+      return { outcome: () => handle.result(), moves: childMoves(id) };
+    },
+  };
+}
+
+function httpJob(method: string, inputOf: InputOf, isPersonal: boolean): Subject {
+  return {
+    async begin(party, id, service) {
+      const headers = { prefer: 'respond-async', 'idempotency-key': id };
+      const accepted = JSON.parse(
+        (await party.http('POST', `/${service}/${method}`, inputOf(party, id), headers)).text,
+      );
+      async function outcome(): Promise<unknown> {
+        for (;;) {
+          const reply = JSON.parse((await party.http('GET', accepted.path)).text);
+          if (!['waiting', 'delayed', 'running'].includes(reply.state)) return reply;
+          await setTimeout(5);
+        }
+      }
+      await outcome();
+      const moves: Moves = {
+        'gets the URL': (other) => other.http('GET', accepted.path),
+        'deletes the URL': (other) => other.http('DELETE', accepted.path),
+        ...(isPersonal ? personalMoves : inputMoves)(`${service}.${method}`, accepted.id),
+      };
+      return { outcome, moves };
+    },
+  };
+}
+
+const ALL_KEYS = { prefix: '' };
+
+function storeMoves(key: string): Moves {
+  return {
+    'gets the key': ({ client }) => client.metadata.get(key),
+    'overwrites the key': ({ client }) => client.metadata.put(key, 'nothing'),
+    'deletes the key': ({ client }) => client.metadata.delete(key, { returnPrevious: true }),
+    'lists all keys': ({ client }) => client.metadata.range(ALL_KEYS),
+    'lists all keys in a transaction': ({ client }) => client.metadata.txn({ do: [{ get: ALL_KEYS }] }),
+    'deletes all keys': ({ client }) => client.metadata.delete(ALL_KEYS, { returnPrevious: true }),
+    'watches all keys from the start': async ({ client, received }) => {
+      const { revision } = await client.metadata.put('last', '');
+      for await (const event of client.metadata.watch(ALL_KEYS, { fromRevision: 1 })) {
+        received.push(event);
+        if (event.revision >= revision) return;
+      }
+    },
+  };
+}
+
+export const ACTOR: Subject = {
+  async begin(party, id) {
+    const vault = Vault.at(party.client, id);
+    await vault.deposit(party.input);
+    return { outcome: () => vault.open(), moves: storeMoves(`flotilla/actors/vault/state/${id}`) };
+  },
+};
+
+/** What each lock guards: its holder keeps a secret there, and takes what it finds for its own. */
+const guarded = new Map<string, string>();
+
+const LOCK: Subject = {
+  async begin({ client, input }, id) {
+    const lock = await client.metadata.tryLock(id);
+    if (lock === undefined) return { outcome: async () => 'the lock is taken' };
+    guarded.set(id, input);
+    const outcome = async () => {
+      const key = await client.metadata.get(lock.key);
+      if (key?.createRevision !== lock.fencingToken) await until(() => lock.lost.aborted);
+      return lock.isHeld ? guarded.get(id) : `the lock of ${input} is lost`;
+    };
+    return { outcome, moves: storeMoves(lock.key) };
+  },
+};
+
+const MISTAKES = ['badOutput', 'badNestedInput', 'badUpstream'];
+const wrongPin: InputOf = (party) => ({ pin: party.input });
+
+export const SUBJECTS: Record<string, Subject> = {
+  'a call': call('statement'),
+  'a stream': STREAM,
+  'a batched call': call('statements'),
+  'a declared error': call('findRow'),
+  'a rejected input': call('login', wrongPin),
+  'an HTTP call': httpCall('statement'),
+  'a declared error over HTTP': httpCall('findRow'),
+  'a rejected input over HTTP': httpCall('login', wrongPin),
+  'a job': job('echo', ownInput, inputMoves),
+  'a job that is not idempotent': job('charge', ownInput, inputMoves),
+  'a personal job': job('statement', sameInput, personalMoves),
+  'a personal stream as a job': job('lines', sameInput, personalMoves),
+  'a personal batched job': job('statements', sameInput, personalMoves),
+  'a personal job that fails': job('decline', sameInput, personalMoves),
+  'a personal job with a declared error': job('findRow', sameInput, personalMoves),
+  'a child': parent('viaInput', (id) => inputMoves('bank.echo', id)),
+  'a personal child': parent('viaCaller', (id) => personalMoves('bank.statement', id)),
+  'an HTTP job': httpJob('echo', ownInput, false),
+  'a personal HTTP job': httpJob('statement', sameInput, true),
+  'the child of an HTTP job': httpJob('viaInput', order, false),
+  'the personal child of an HTTP job': httpJob('viaCaller', (_party, id) => ({ child: id }), true),
+  'an actor': ACTOR,
+  'a lock': LOCK,
+  ...Object.fromEntries(
+    MISTAKES.flatMap((method) => [
+      [`${method} in a call`, { ...call(method), isMistake: true }],
+      [`${method} over HTTP`, { ...httpCall(method), isMistake: true }],
+      [`${method} in a job`, { ...job(method, sameInput, personalMoves), isMistake: true }],
+    ]),
+  ),
+  'a job with a rejected input': { ...job('login', wrongPin, readMoves), isMistake: true },
+};
