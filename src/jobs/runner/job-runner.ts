@@ -107,7 +107,6 @@ export class JobRunner {
   private async take(): Promise<TakeReply | undefined> {
     if (this.polling.signal.aborted) this.polling = new AbortController();
     const { signal } = this.polling;
-    const { clock } = this.deps;
     const client = await this.deps.client();
     const running: string[] = [];
     const ending: string[] = [];
@@ -128,7 +127,7 @@ export class JobRunner {
       tooLarge,
       offers,
     };
-    const sentMs = clock.nowMs();
+    const sentMs = this.lease.nowMs();
     // A retry needs a new sequence number.
     const reply = await client
       .service(JobService)
@@ -136,12 +135,12 @@ export class JobRunner {
     this.hasOffered = reply.session === session;
     this.session = reply.session;
     if (!this.hasOffered || this.closing.signal.aborted) return undefined;
-    this.lease.onReply(sentMs, clock.nowMs());
+    this.lease.onReply(sentMs);
     this.stopRevoked(reply);
     this.setParents(reply);
     // Suppose that the process is paused while the reply waits in its socket. The claims may have expired since, and the jobs
     // may be running elsewhere. The next request does not name the attempts, which returns them.
-    if (!this.takesJobs || clock.nowMs() - sentMs >= TAKE_TIMEOUT_MS) return reply;
+    if (!this.takesJobs || this.lease.nowMs() - sentMs >= TAKE_TIMEOUT_MS) return reply;
     for (const order of reply.start) void this.run(order);
     return reply;
   }
