@@ -90,7 +90,7 @@ export {
 export { declaredError } from './server/declared-error.js';
 export { asRejection, isHandlerFailure, withPublicDetail } from './server/handler-error.js';
 export { HandlerOutput } from './server/handler-output.js';
-export { isRejectionOf, sortKeys } from './server/input-digest.js';
+export { sortKeys } from './server/input-digest.js';
 export type { JobCall } from './server/job-call.js';
 export type { LocalCall, LocalReceiver } from './server/local-call.js';
 export { LocalCalls, type LocalRequest } from './server/local-calls.js';

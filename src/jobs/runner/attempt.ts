@@ -6,6 +6,7 @@ import {
   loggedFailureOf,
   messageOf,
   type NodeId,
+  operationError,
   RpcError,
   type Timer,
 } from '../../base/index.js';
@@ -247,15 +248,16 @@ export class Attempt {
 
 /** @throws RpcError `OUTPUT_INVALID` */
 function encodeOutput(message: unknown): Uint8Array {
+  let bytes: Uint8Array;
   try {
-    const bytes = toBytes(message, 'output');
-    if (bytes.length <= LIMITS.jobMessageBytesMax) return bytes;
-    throw new Error(
-      `the output has ${bytes.length} bytes, but that of a job can have ${LIMITS.jobMessageBytesMax}: store it elsewhere`,
-    );
+    bytes = toBytes(message, 'output');
   } catch (cause) {
-    throw RpcError.of('OUTPUT_INVALID', messageOf(cause), { maybeExecuted: true });
+    // The encoder names the output's keys, and the message of an operation's error stays in the worker's log.
+    throw operationError('OUTPUT_INVALID', messageOf(cause), { maybeExecuted: true });
   }
+  if (bytes.length <= LIMITS.jobMessageBytesMax) return bytes;
+  const problem = `the output has ${bytes.length} bytes, but that of a job can have ${LIMITS.jobMessageBytesMax}`;
+  throw RpcError.of('OUTPUT_INVALID', `${problem}: store it elsewhere`, { maybeExecuted: true });
 }
 
 const GRACE_MS = 5_000;
