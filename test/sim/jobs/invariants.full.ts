@@ -6,6 +6,7 @@ import { MethodHealth } from '../../../src/jobs/broker/method-health.js';
 import { Placement } from '../../../src/jobs/broker/placement.js';
 import { Queries } from '../../../src/jobs/broker/queries.js';
 import type { WorkerPool } from '../../../src/jobs/broker/worker-pool.js';
+import { Attempt } from '../../../src/jobs/runner/attempt.js';
 import { JobRunner } from '../../../src/jobs/runner/job-runner.js';
 import { LocalCalls } from '../../../src/rpc/index.js';
 import { expose, seedsUpTo } from '../mutant-seeds.js';
@@ -72,6 +73,13 @@ const MUTANTS: readonly [name: string, breaks: RegExp, target: object, method: s
     (_: Method, pool: WorkerPool) => [...pool.withSlot()][0],
   ],
   ['leaves children running', /children are cancelled/, Families.prototype, 'cancelChildren', () => undefined],
+  [
+    'ignores what a handler reads',
+    /a personal job belongs to its caller/,
+    Attempt.prototype,
+    'onRead',
+    () => undefined,
+  ],
   ['has no quota', /stays within its quota/, JobQuota.prototype, 'checkSubmit', () => undefined],
 ];
 

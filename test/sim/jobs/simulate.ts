@@ -6,7 +6,8 @@ import { itemsOf, jobCluster, outcomesOf, type Run, Work } from './job-cluster.j
 
 /**
  * Submits and cancels jobs while workers are killed, drained, paused, cut off and broken, a poison job crashes them, and
- * leaders are paused and isolated. Meanwhile, a greedy client fills its quota and then loses its permission.
+ * leaders are paused and isolated. Meanwhile, a greedy client fills its quota and then loses its permission. At the end,
+ * another client asks for a personal job.
  * Each check names a guarantee.
  */
 export async function simulateJobs(seed: number): Promise<void> {
@@ -18,6 +19,7 @@ export async function simulateJobs(seed: number): Promise<void> {
     if (step === (3 * seed + 1) % 8) await world.poison();
   }
   await world.check();
+  await world.trespass();
 }
 
 class World {
@@ -28,6 +30,7 @@ class World {
   /** Each acknowledged job, with the first outcome that its submitter has seen. */
   private readonly acknowledged = new Map<Job<string>, Promise<string>>();
   private readonly overlaps: string[] = [];
+  private readonly callers: string[] = [];
   private count = 0;
 
   constructor(sim: World['sim'], random: Prng) {
@@ -36,6 +39,7 @@ class World {
     this.workers = [sim.start(1), sim.start(2)];
     sim.hooks.onRun = (run) => {
       if (run.id === 'poison') sim.cluster.clock.setTimer(random.int(2_000), () => this.crash(run.worker));
+      if (run.id === 'personal') this.callers.push(run.context.peer.id);
       const rivals = sim.runs.filter(
         (other) => other.id === run.id || (run.context.fairnessKey ?? 0) === other.context.fairnessKey,
       );
@@ -143,6 +147,20 @@ class World {
       'a job needs the permission of its submitter',
     ).to.equal(0);
     expect(this.acknowledged.size, 'others submit beside a full backlog').to.be.above(50);
+  }
+
+  /** Another client attaches to a job before its handler reads the peer, and asks for it again after a fault. */
+  async trespass(): Promise<void> {
+    const { cluster, work, run } = this.sim;
+    const submit = (by: typeof work) => run(by.safe({ ms: 5_000 }, { id: 'personal', delayMs: 2_000 }));
+    const own = await submit(work);
+    const other = await submit(jobs(cluster.client('curious')).service(Work));
+    const early = other.result().catch(reasonOf);
+    await this.fault();
+    await run(own.result());
+    const answers = await run(Promise.all([early, other.status().catch(reasonOf), other.remove().catch(reasonOf)]));
+    const guarantee = `a personal job belongs to its caller ${this.callers[0]}`;
+    expect(answers, guarantee).to.deep.equal(answers.map(() => 'FORBIDDEN'));
   }
 
   private async submitFor(durationMs: number): Promise<void> {
