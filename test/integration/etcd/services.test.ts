@@ -76,7 +76,7 @@ describe('etcd: the other services', () => {
     const waiting = client.call<{ key: Buffer }>('Lock.Lock', { name: key('flotilla/locks/ledger') });
     while ((await director.metadata.count({ prefix: 'flotilla/locks/' })) < 2) await new Promise(setImmediate);
     const lost = once(own.lost, 'abort');
-    await client.call('KV.DeleteRange', { key: key(own.key) });
+    await director.metadata.delete(own.key);
     const [held] = await Promise.all([waiting, lost]);
     expect(await director.metadata.tryLock('ledger')).to.equal(undefined);
     await client.call('Lock.Unlock', { key: held.key });
