@@ -1,4 +1,4 @@
-import { type Clock, RpcError } from '../../base/index.js';
+import { type Clock, processHealth, RpcError } from '../../base/index.js';
 import type { MetadataStore } from '../../metadata/index.js';
 
 interface LeaseClockContext {
@@ -21,27 +21,30 @@ export class LeaseClock {
 
   /** At a follower this takes at most one log entry per second. @throws RpcError as `MetadataStore.execute` */
   async nowMs(): Promise<number> {
-    const { store, clock } = this.context.host;
-    const { leaderTimeMs } = store;
+    const { leaderTimeMs } = this.context.host.store;
     if (leaderTimeMs !== undefined) return leaderTimeMs;
-    if (clock.nowMs() - this.sample.ownMs > SAMPLE_MS) {
+    if (this.ownMs - this.sample.ownMs > SAMPLE_MS) {
       this.sampling ??= this.takeSample().finally(() => {
         this.sampling = undefined;
       });
       await this.sampling;
     }
-    return this.sample.clusterMs + clock.nowMs() - this.sample.ownMs;
+    return this.sample.clusterMs + this.ownMs - this.sample.ownMs;
+  }
+
+  private get ownMs(): number {
+    return processHealth(this.context.host.clock).leaseClock.nowMs();
   }
 
   private async takeSample(): Promise<void> {
-    const { store, clock } = this.context.host;
+    const { store } = this.context.host;
     try {
       // No lease has the id 0, so this command only brings the leader's time into the state.
       await store.execute({ type: 'keepAlive', lease: 0, nowMs: 0 });
     } catch (error) {
       if (RpcError.from(error).reason !== 'KV_LEASE_UNKNOWN') throw error;
     }
-    const ownMs = clock.nowMs();
+    const { ownMs } = this;
     await store.group.readBarrier('linearizable');
     this.sample = { clusterMs: store.machine.clockMs, ownMs };
   }

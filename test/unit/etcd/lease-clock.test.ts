@@ -17,6 +17,11 @@ describe('etcd: the time by which leases expire', () => {
     await cluster.clock.advance(500);
     expect((await cluster.run(atFollower.nowMs())) - grantedMs).to.be.closeTo(19_500, 50);
     expect(leader.group.appliedIndex).to.equal(appliedIndex + 1);
+    // After a suspend, the follower's sample is outdated.
+    const wokeMs = cluster.clock.wallMs() + 5_000;
+    cluster.clock.wallMs = () => wokeMs;
+    await cluster.run(atFollower.nowMs());
+    expect(leader.group.appliedIndex).to.equal(appliedIndex + 2);
     await cluster.close();
   });
 });
