@@ -98,7 +98,7 @@ export const RPC_REASONS = {
     againstPeer: true,
     passing: 'unknown',
     meaning: 'the handler’s output does not match the method’s schema',
-    remedy: 'fix the handler',
+    remedy: "search the server log for the error's failureId, and fix the handler",
   },
   KIND_MISMATCH: {
     code: 'FAILED_PRECONDITION',

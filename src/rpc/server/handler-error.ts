@@ -24,7 +24,8 @@ export function outputError(
   const { reason, message } = RpcError.from(thrown);
   const options = { maybeExecuted: true, cause: thrown };
   const error = RpcError.of(reason === 'INPUT_INVALID' ? 'OUTPUT_INVALID' : reason, message, options);
-  if (call.method.startsWith(INTERNAL_PREFIX)) return error;
+  // The server's own `OUTPUT_INVALID`, such as that for a late header, quotes nothing.
+  if (reason === 'OUTPUT_INVALID' || call.method.startsWith(INTERNAL_PREFIX)) return error;
   return withoutValues(error, asOperationError(error.copy({ cause: undefined })), call, call.host.failureLog);
 }
 

@@ -6,6 +6,7 @@ import {
   implement,
   RpcError,
   serverStream,
+  silentLogger,
   unary,
 } from '../../../src/index.js';
 import type { MetadataElection } from '../../../src/metadata/index.js';
@@ -62,9 +63,15 @@ describe('the client of a handler', () => {
   let cluster: Cluster;
   let client: ClusterClient;
 
+  /** The messages that the worker has logged instead of sending them, by `failureId`. */
+  const logged = new Map<unknown, string>();
+  const loggedFor = async (call: Promise<unknown>): Promise<string> =>
+    logged.get((await errorOf(call)).failureId) ?? '';
+  const error = ({ failureId, err }: { failureId?: string; err?: Error }) => void logged.set(failureId, String(err));
+
   before(async () => {
     // The only worker calls itself, over its own socket.
-    cluster = await Cluster.local({ workers: 1, services: [prices, cart] });
+    cluster = await Cluster.local({ workers: 1, services: [prices, cart], logger: { ...silentLogger, error } });
     client = await cluster.client();
   });
 
@@ -83,7 +90,7 @@ describe('the client of a handler', () => {
     const error = await errorOf(client.service(Cart).total(['rope']));
     expect(error.code).to.equal('PERMISSION_DENIED');
     expect(error.message).to.include("`flotilla access grant worker:w1 'call:prices.price'`");
-    expect((await errorOf(client.service(Cart).remember('a'))).message).to.include("worker:w1 'write:note'`");
+    expect(await loggedFor(client.service(Cart).remember('a'))).to.include("worker:w1 'write:note'`");
   });
 
   it('suggests no write permission to clients that only observe an election', async () => {
@@ -94,7 +101,7 @@ describe('the client of a handler', () => {
   });
 
   it('lists exactly the permissions that an election needs in its first error', async () => {
-    const { message } = await errorOf(client.service(Cart).lead(null));
+    const message = await loggedFor(client.service(Cart).lead(null));
     const rights = [...(message.split('access grant worker:w1')[1] ?? '').matchAll(/'(.*?)'/g)].map(
       ([, right = '']) => right,
     );

@@ -43,7 +43,8 @@ describe('the ends of a stream', () => {
   const connect = () => serviceClient(Streams, world.channel());
 
   function serve(handlers: Partial<Handlers<typeof Streams.methods>> = {}, interceptors: ServerInterceptor[] = []) {
-    const logger = { ...silentLogger, warn: (fields: object) => void warnings.push(fields) };
+    const error = (fields: object) => void world.errors.push(fields);
+    const logger = { ...silentLogger, warn: (fields: object) => void warnings.push(fields), error };
     const service = implement(Streams, {
       upload: (inputs) => collect(inputs),
       echo: (inputs) => inputs,
@@ -268,7 +269,8 @@ describe('the ends of a stream', () => {
       const cached = [1, 2].values();
       const { feed } = serve({ feed: () => cached });
       expect(await world.run(collect(feed()))).to.deep.equal([1, 2]);
-      expect((await errorOf(world.run(collect(feed())))).message).to.include('an earlier call has used');
+      await errorOf(world.run(collect(feed())));
+      expect(world.errors.pop()).to.have.nested.property('err.message').that.includes('an earlier call has used');
     });
 
     it('is closed if an interceptor fails afterwards', async () => {

@@ -53,7 +53,8 @@ describe('busy actors', () => {
       });
       const errors = (await cluster.run(Promise.all(calls))).filter(Boolean);
       expect(errors.map((error) => error?.reason)).to.deep.equal(['ACTOR_CYCLE']);
-      for (const key of keys) expect(errors[0]?.message).to.include(`actor scripted "${key}"`);
+      expect(errors[0]?.message).not.to.include('actor scripted');
+      for (const key of keys) expect(cluster.errors.join()).to.include(`actor scripted "${key}"`);
     });
   }
 
