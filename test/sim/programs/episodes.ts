@@ -8,13 +8,13 @@ import type { Application } from './application.js';
 import { pick } from './generate.js';
 import type { Outage } from './history.js';
 import { ProgramWorker, Tenant } from './machines.js';
-import { Revocation } from './revocation.js';
+import { PEER_REPORT_MS, Revocation } from './revocation.js';
 
 /** The events that a healthy cluster must hide from its callers. */
 const EVENTS = ['drain', 'deploy', 'pause', 'suspend', 'death'] as const;
 
 /** After these, callers may need time to recover, so they follow the events. */
-const DISRUPTIONS = ['denial', 'revocation', 'faults'] as const;
+const DISRUPTIONS = ['denial', 'revocation', 'isolation', 'faults'] as const;
 
 export const EPISODE_KINDS = [...EVENTS, ...DISRUPTIONS] as const;
 
@@ -135,6 +135,23 @@ export class Episodes {
     const undo = await this.revoke(episode, new Revocation(target, isDenied ? 'certificate' : 'permissions'));
     await this.callFor(isCutOff ? REVOKED_MS : random.float() * REVOKED_MS);
     if (!isCutOff) this.crash(worker);
+    await this.callFor(AFTERMATH_MS);
+    world.heal();
+    await undo();
+  }
+
+  /** A worker with default options is cut off from the directors, but not from any other workers. Then a client is revoked. */
+  private async isolation(episode: Episode): Promise<void> {
+    const { world, random } = this;
+    const worker = pick(random, this.workers);
+    worker.staleRulesMsMax = undefined;
+    await this.restart(worker);
+    await world.run(AFTERMATH_MS);
+    this.note(`${worker.id} is cut off from the directors`);
+    for (const director of world.directors) world.cut(director, worker);
+    const of = pick(random, ['certificate', 'permissions'] as const);
+    const undo = await this.revoke(episode, new Revocation(pick(random, this.tenants), of, { hasInformedPeers: this.workers.length > 1 }));
+    await world.run(PEER_REPORT_MS);
     await this.callFor(AFTERMATH_MS);
     world.heal();
     await undo();

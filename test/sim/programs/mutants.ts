@@ -7,6 +7,7 @@ import { hasStreamInput, MessageSource, Upload } from '../../../src/rpc/index.js
 import { MessageQueue } from '../../../src/rpc/messages/queue.js';
 import { ConnectionCalls } from '../../../src/rpc/server/connection-calls.js';
 import { ClientHandshake } from '../../../src/transport/memory/handshake.js';
+import { PeerRules } from '../../../src/worker/peer-rules.js';
 import { Worker } from '../../../src/worker/worker.js';
 import { type Mutant, replace, replaceGetter } from '../mutation.js';
 import type { Episode } from './episodes.js';
@@ -117,6 +118,12 @@ export const MUTANTS: readonly ProgramMutant[] = [
     breaks: violationOf('no handler starts for a revoked caller'),
     kinds: ['revocation'],
     install: () => replace(AccessControl.prototype, 'setExpired', () => undefined),
+  },
+  {
+    name: 'lets a worker ignore the newer rules of its peers',
+    breaks: violationOf('no handler starts for a revoked caller'),
+    kinds: ['isolation'],
+    install: () => replace(PeerRules.prototype, 'onLost', () => undefined),
   },
   {
     name: 'ends a failed stream as if it were complete',

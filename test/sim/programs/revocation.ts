@@ -14,7 +14,11 @@ export class Revocation {
   /** The processes that were running then. */
   private lives = new Map<Machine, number>();
 
-  constructor(target: Machine, of: Revocation['of']) {
+  /** Whether every worker reaches another one that has received it. */
+  private readonly hasInformedPeers: boolean;
+
+  constructor(target: Machine, of: Revocation['of'], { hasInformedPeers = false } = {}) {
+    this.hasInformedPeers = hasInformedPeers;
     this.target = target;
     this.of = of;
   }
@@ -34,6 +38,8 @@ export class Revocation {
     if (this.isReceivedBy(node)) return 'has received the revocation';
     const isConnected = directors.every((each) => node.world.connectedSinceMs(node, each) < this.confirmedMs);
     if (isConnected && nowMs > this.confirmedMs + PROPAGATION_MS) return 'is connected to the directors';
+    const isOutdated = this.hasInformedPeers && nowMs > this.confirmedMs + PEER_REPORT_MS;
+    if (isOutdated && node instanceof WorkerMachine) return 'has peers with newer rules';
     const limitMs = node instanceof WorkerMachine ? node.staleRulesMsMax : undefined;
     return limitMs !== undefined && nowMs > this.confirmedMs + limitMs ? EXPIRED : undefined;
   }
@@ -80,4 +86,5 @@ function describeBreach({ runs }: Call, by: Breach['by'], what: string): string 
 
 /** What the guide to access control promises. */
 const PROPAGATION_MS = 1_000;
+export const PEER_REPORT_MS = 12_000;
 const EXPIRED = 'has reached its limit on stale rules';
