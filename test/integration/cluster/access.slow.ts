@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { expect } from 'chai';
+import { readFingerprints } from '../../../src/certs/index.js';
 import type { AuditEntry } from '../../../src/entries/admin.js';
 import {
   type Cluster,
@@ -191,7 +192,10 @@ describe('permissions', () => {
       expect([reason, maybeExecuted, message]).to.deep.equal(['UNAUTHENTICATED', false, message]);
       expect(message).to.include('the certificate of client stolen is on the deny list');
     }
-    expect(await operator.admin.deniedCertificates()).to.deep.equal([{ fingerprint, note: 'a stolen laptop' }]);
+    const { keyFingerprint } = readFingerprints(new X509Certificate(tls.cert));
+    expect(await operator.admin.deniedCertificates()).to.deep.equal([
+      { fingerprint, keyFingerprint, relatedFingerprints: [], note: 'a stolen laptop' },
+    ]);
     expect([worker?.registered, director?.status().workers.active]).to.deep.equal([true, 1]);
     await operator.admin.readmitCertificate(fingerprint);
     await until(async () => (await reasonOf(count({ text: 'a' }, { timeoutMs: 500 }))) === undefined);

@@ -89,7 +89,9 @@ describe('permissions, from the command line', () => {
     const { fingerprint256 } = new X509Certificate(readFileSync(join(certs, 'anna.crt')));
     const fingerprint = fingerprint256.replaceAll(':', '').toLowerCase();
     expect((await flotilla(['certs', 'deny', 'anna', '--note', 'lost laptop'])).code).to.equal(0);
-    expect((await flotilla(['certs', 'denied'])).stdout).to.match(new RegExp(`^${fingerprint} +lost laptop$`, 'm'));
+    expect((await flotilla(['certs', 'denied'])).stdout).to.match(
+      new RegExp(`^${fingerprint} +[0-9a-f]{16} +lost laptop$`, 'm'),
+    );
     for (const args of [
       ['kv', 'get', 'shop/a'],
       ['kv', 'put', 'shop/a', '2'],

@@ -124,13 +124,13 @@ describe('session resumption', () => {
     expect(client.counters.handshakesEarlyData).to.equal(1);
   });
 
-  it('sends no early data to a server whose certificate was denied after the session was stored', async () => {
+  it('sends no early data to a server whose key was denied after the session was stored', async () => {
     const sessions = createMemorySessionStore();
     const server = await endpoint('worker', 'w1');
     const client = await endpoint('client', 'c1', { sessions });
     listenEcho(server);
     await earnSession(client, server, sessions);
-    client.denyCertificates([server.identity.fingerprint]);
+    client.denyCertificates([server.identity.keyFingerprint!]);
     const dialled = connect(client, server);
     expect((await dialled.end()).message).to.equal('the certificate of worker w1 is on the deny list');
     expect(dialled.opens).to.deep.equal([]);
@@ -249,7 +249,7 @@ describe('session resumption', () => {
     await earnSession(client, server, sessions);
     const { address } = server;
     await server.close();
-    const tls = { ...(await pemFor('worker', 'w1')), deny: [client.identity.fingerprint] };
+    const tls = { ...(await pemFor('worker', 'w1')), deny: [client.identity.keyFingerprint!] };
     const stricter = await endpoint('worker', 'w1', { ticketKey, listen: address, tls });
     const accepted = listenEcho(stricter);
     const reason = await connect(client, stricter).end();
