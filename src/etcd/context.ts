@@ -22,6 +22,7 @@ import {
   type ReplyReader,
   type ReplyTo,
   type RequestGuard,
+  SPLIT_OUTDATED,
 } from '../metadata/index.js';
 import type { LeadershipView } from '../raft/index.js';
 import { Drain } from './drain.js';
@@ -119,17 +120,12 @@ export class EtcdContext {
     call: RequestOrigin,
     invalid?: EtcdReason,
   ): Promise<ReplyTo<Command>> {
-    const { store, guard } = this.host;
-    const { user, timeoutMs } = call;
+    const { store } = this.host;
+    const { timeoutMs } = call;
     try {
       if (this.mayHaveMissedChanges) await this.barrier(timeoutMs);
       if (this.alarms.isAnyActive) await this.alarms.check(command, timeoutMs);
-      const admitted = guard.admitCommand(command, user);
-      const request = encodeRequest({ command: admitted.split ?? command, origin: 'user', session: undefined });
-      const bytes = await new Promise<Uint8Array>((resolve, reject) =>
-        store.submitAdmitted({ request, ...admitted }, this.readerOf(call), { timeoutMs }, { resolve, reject }),
-      );
-      const reply: KvReply = decodeReply(bytes);
+      const reply = await this.propose(command, call);
       if (reply.answer.type === 'error') throw RpcError.of(reply.answer.reason, reply.answer.message);
       const mayChangeKeys = command.type !== 'keepAlive' && command.type !== 'createLease';
       if (mayChangeKeys && store.machine.revision < reply.revision) await this.untilApplied(timeoutMs);
@@ -137,6 +133,23 @@ export class EtcdContext {
     } catch (error) {
       throw etcdErrorOf(error, invalid);
     }
+  }
+
+  /** Splits the command's ranges again, with a newer state, as long as the split is outdated. @throws RpcError, GrpcError */
+  private async propose(command: Parameters<RequestGuard['admitCommand']>[0], call: RequestOrigin): Promise<KvReply> {
+    const { store, guard, clock } = this.host;
+    const endMs = clock.nowMs() + call.timeoutMs;
+    for (let { timeoutMs } = call; timeoutMs > 0; timeoutMs = endMs - clock.nowMs()) {
+      const admitted = guard.admitCommand(command, call.user);
+      const request = encodeRequest({ command: admitted.split ?? command, origin: 'user', session: undefined });
+      const bytes = await new Promise<Uint8Array>((resolve, reject) =>
+        store.submitAdmitted({ request, ...admitted }, this.readerOf(call), { timeoutMs }, { resolve, reject }),
+      );
+      const reply = decodeReply(bytes);
+      if (reply.answer.type !== 'error' || reply.answer.message !== SPLIT_OUTDATED.message) return reply;
+      await this.barrier(timeoutMs);
+    }
+    throw etcdError('timeout');
   }
 
   /** Waits until this director's state has everything that was acknowledged before. @throws GrpcError */

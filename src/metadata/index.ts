@@ -32,6 +32,7 @@ export { ClusterTime } from './machine/cluster-time.js';
 export { KvMachine } from './machine/kv-machine.js';
 export type { MemoryBudget } from './machine/memory-budget.js';
 export { type Checksum, checkLatest } from './machine/snapshot-codec.js';
+export { SPLIT_OUTDATED } from './machine/split-ranges.js';
 export { StateBuilder } from './machine/state-builder.js';
 export { SKIPPED_PER_STEP } from './machine/versions/visit-budget.js';
 export type { KvWatch } from './machine/watch.js';

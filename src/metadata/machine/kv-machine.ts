@@ -239,7 +239,7 @@ export class KvMachine implements StateMachine {
   read(command: ReadCommand): KvAnswer {
     return withRpcErrors(() => {
       checkRequest({ command, origin: 'user', session: undefined }, limitsAt(this.clusterLevel));
-      const split = splitRanges(command) as ReadCommand | undefined;
+      const split = splitRanges(command, this) as ReadCommand | undefined;
       return split === undefined ? read(this.state, command) : joinAnswer(command, read(this.state, split));
     });
   }

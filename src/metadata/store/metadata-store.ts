@@ -328,8 +328,16 @@ export class MetadataStore {
 function joining(command: KvCommand, settle: CommandSettle): CommandSettle {
   return {
     resolve: (bytes) => {
-      const { revision, answer } = decodeReply(bytes);
-      settle.resolve(encodeReply({ revision, answer: joinAnswer(command, answer) }));
+      let joined: Uint8Array;
+      try {
+        const { revision, answer } = decodeReply(bytes);
+        joined = encodeReply({ revision, answer: joinAnswer(command, answer) });
+      } catch (cause) {
+        // A session returns its stored reply for a sequence number, whichever command repeats it.
+        settle.reject(RpcError.of('KV_INVALID', 'the sequence number was used for another command', { cause }));
+        return;
+      }
+      settle.resolve(joined);
     },
     reject: (error) => settle.reject(error),
   };

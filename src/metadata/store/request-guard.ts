@@ -101,7 +101,7 @@ export class RequestGuard {
       // The read queue is not limited by request size, so large requests go through the log.
       if (request.length <= SMALL_BYTES && isRead(command)) return { request, replyBytes: 0, read: command, check };
       const replyBytes = this.replyBytesOf(command, keys);
-      const split = splitRanges(command);
+      const split = splitRanges(command, this.deps.machine);
       if (split === undefined) return { request, replyBytes, check };
       return { request: encodeRequest({ ...decoded, command: split }), replyBytes, check, unsplit: command };
     }
@@ -139,7 +139,7 @@ export class RequestGuard {
     const check = leaseKeysCheck(this.deps.machine, [command], user);
     const keys = this.checkCost(command, this.deps.machine.level >= LARGE_LEVEL);
     const replyBytes = this.replyBytesOf(command, keys);
-    const split = splitRanges(command);
+    const split = splitRanges(command, this.deps.machine);
     return split === undefined ? { replyBytes, check } : { replyBytes, check, split, unsplit: command };
   }
 

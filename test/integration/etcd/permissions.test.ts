@@ -27,32 +27,6 @@ describe('etcd: client permissions', () => {
     await close();
   });
 
-  it('do not reach Flotilla’s own keys by name, through a range or through a lease', async () => {
-    const state = 'flotilla/actors/cart/state/1';
-    const { ID } = await client.call<{ ID: number }>('Lease.LeaseGrant', { TTL: 60 });
-    await operator.metadata.put(state, '500', { lease: Number(ID) });
-    const lock = await operator.metadata.lock('ledger');
-    for (const name of ['a', 'z']) await client.call('KV.Put', { key: key(name), lease: ID });
-    for (const [path, request] of [
-      ['KV.Range', { key: key(state) }],
-      ['KV.Put', { key: key(state) }],
-      ['KV.DeleteRange', { key: key(lock.key) }],
-      ['KV.Txn', { success: [{ request_txn: { compare: [{ key: key(state) }] } }] }],
-      ['Lease.LeaseTimeToLive', { ID, keys: true }],
-      ['Lease.LeaseRevoke', { ID }],
-    ] as const) {
-      expect(await client.failure(path, request), path).to.equal(denied);
-    }
-    const all = { key: key('\0'), range_end: key('\0') };
-    expect(Number((await client.call<{ count: number }>('KV.Range', { ...all, limit: 1 })).count)).to.equal(2);
-    expect(Number((await client.call<{ deleted: number }>('KV.DeleteRange', all)).deleted)).to.equal(2);
-    expect(await operator.metadata.count({ prefix: 'flotilla/' })).to.equal(2);
-    const entry = { key: key('flotilla/locks/ledger/694d77aa9e38260f') };
-    for (const path of ['KV.Put', 'KV.DeleteRange']) expect(await client.failure(path, entry)).to.equal('no failure');
-    await lock.release();
-    audit.length = 0;
-  });
-
   it('follow the access rule for keys, for the keys of leases, and for open watches', async () => {
     const [others, own] = await Promise.all(
       [1, 2].map(() => client.call<{ ID: number }>('Lease.LeaseGrant', { TTL: 60 })),

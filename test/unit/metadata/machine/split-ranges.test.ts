@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { LIMITS } from '../../../../src/base/index.js';
 import type { Comparison, KvCommand, TxnCommand, TxnStep } from '../../../../src/metadata/index.js';
-import { joinAnswer, splitRanges } from '../../../../src/metadata/machine/split-ranges.js';
+import { joinAnswer, SPLIT_OUTDATED, splitRanges } from '../../../../src/metadata/machine/split-ranges.js';
 import type { KvAnswer } from '../../../../src/metadata/protocol/reply.js';
 import { del, KvHarness, put, range } from './kv-harness.js';
 
@@ -24,7 +24,7 @@ function storeWith(keys: readonly string[], value = 'x'): KvHarness {
 
 /** Executes a command as a director does. */
 function execute(store: KvHarness, command: KvCommand): KvAnswer {
-  return joinAnswer(command, store.apply(splitRanges(command) ?? command)[0]!.answer);
+  return joinAnswer(command, store.apply(splitRanges(command, store.machine) ?? command)[0]!.answer);
 }
 
 const bound = fc.constantFrom('', ...ORDINARY, ...OWN);
@@ -38,11 +38,13 @@ const op = fc.oneof(
   read,
   fc.tuple(wideRange, fc.boolean()).map(([keys, returnPrevious]) => del(keys, { returnPrevious })),
 );
-const isEmpty = wideRange.map(
-  (keys): Comparison => ({ target: 'version', key: keys.from, range: keys, operator: '=', operand: 0 }),
-);
+const comparison = fc
+  .tuple(wideRange, fc.constantFrom(...(['=', '!=', '<', '>'] as const)), fc.nat(1))
+  .map(
+    ([keys, operator, operand]): Comparison => ({ target: 'version', key: keys.from, range: keys, operator, operand }),
+  );
 const transaction = (step: fc.Arbitrary<TxnStep>) =>
-  fc.tuple(fc.array(step, { maxLength: 3 }), fc.array(isEmpty, { maxLength: 1 })).map(([ops, ifs]) => txn(ops, ifs));
+  fc.tuple(fc.array(step, { maxLength: 3 }), fc.array(comparison, { maxLength: 1 })).map(([ops, ifs]) => txn(ops, ifs));
 
 describe('metadata: a range that does not name Flotilla’s own keys', () => {
   it('has the answer that it would have without them, and leaves them as they are', () => {
@@ -69,6 +71,13 @@ describe('metadata: a range that does not name Flotilla’s own keys', () => {
     );
   });
 
+  it('is split in a transaction that has it only in the other branch', () => {
+    const store = storeWith(OWN);
+    const compare = [{ target: 'exists', key: 'b', operand: false }] as const;
+    execute(store, { type: 'txn', compare, thenOps: [], elseOps: [del({ from: '', to: undefined })] });
+    expect([store.value('b'), store.value('flotilla/z')]).to.deep.equal([undefined, 'x']);
+  });
+
   it('returns no more than fits into one reply', () => {
     const store = storeWith([]);
     const large = 'x'.repeat(LIMITS.kvReplyBytesMax * 0.6);
@@ -78,9 +87,13 @@ describe('metadata: a range that does not name Flotilla’s own keys', () => {
     expect(answer).to.include({ deleted: 3 }).and.have.property('previous').with.length(2);
   });
 
-  it('is rejected in a comparison that would fail for a part without keys', () => {
-    const keys = { from: 'a', to: 'z' };
-    const command = txn([], [{ target: 'version', key: 'a', range: keys, operator: '>', operand: 0 }]);
-    expect(() => splitRanges(command)).to.throw('compare the ranges before and after');
+  it('executes nothing if a compared part has got its first key or lost its last one since the split', () => {
+    const keys = { from: 'a', to: undefined };
+    const command = txn([put('c', 'x')], [{ target: 'version', key: 'a', range: keys, operator: '>', operand: 0 }]);
+    for (const change of [put('z', 'x'), del('b')]) {
+      const store = storeWith(OWN);
+      const [, reply] = store.apply(change, splitRanges(command, store.machine)!);
+      expect([joinAnswer(command, reply!.answer), store.value('c')]).to.deep.equal([SPLIT_OUTDATED, undefined]);
+    }
   });
 });
