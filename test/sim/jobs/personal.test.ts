@@ -7,7 +7,7 @@ import { rejects } from '../../support/rejects.js';
 import { jobCluster, outcomesOf } from './job-cluster.js';
 
 interface Request {
-  /** What the handler reads: `peer`, or the name of a header. */
+  /** What the handler reads: `peer`, `all` headers, or the name of a header. */
   readonly reads?: string;
   readonly fails?: boolean;
   readonly hangs?: boolean;
@@ -31,6 +31,7 @@ const statementsOf = (context: CallContext) => jobs(context.client).service(Bank
 
 const bank = implement(Bank, {
   statement({ reads, fails, hangs }, { peer, headers }) {
+    if (reads === 'all') return Object.keys(headers).join();
     const text = reads === undefined ? 'rates' : `statement of ${reads === 'peer' ? peer.id : headers[reads]}`;
     if (fails) throw new RpcError('NOT_FOUND', text);
     return hangs ? new Promise<string>(() => undefined) : text;
@@ -127,6 +128,20 @@ describe('a job whose handler looks at its client', () => {
     await rejects(run(bob.statement.get('a').cancel()), /no right "administer"/);
   });
 
+  it('is closed to workers', async () => {
+    const { ann, client, run, resultOf } = await branch();
+    await resultOf(ann.statement(BY_PEER, { id: 'a' }));
+    await rejects(run(client.service(Bank).fetch('a')), /permission administer/);
+  });
+
+  it('protects the waiting children of the other running jobs of its method', async () => {
+    const { ann, bob, run, advance, resultOf } = await branch();
+    await resultOf(ann.export({ child: {} }, as('ann')));
+    await run(ann.export({ child: {}, id: 'later', delayMs: '1d' }));
+    await advance(5_000);
+    await rejects(run(bob.statement.get('later').cancel()), /no right "administer"/);
+  });
+
   it('protects its children', async () => {
     const { ann, bob, run, resultOf } = await branch();
     await resultOf(ann.export({ child: {} }, { id: 'a', ...as('ann') }));
@@ -195,6 +210,12 @@ describe('a job whose handler reads a header', () => {
     expect(await resultOf(bob.statement(BY_USER, { id: 'a' }))).to.equal(result);
     await rejects(run(ann.statement(BY_USER, { id: 'a', ...as('bob') })), /has another caller/);
     expect(await run(client.service(Bank).fetch('a', as('bob')))).to.equal(result);
+  });
+
+  it('is shared if it has listed only tracing headers', async () => {
+    const { ann, bob, run, resultOf } = await branch();
+    const result = await resultOf(ann.statement({ reads: 'all' }, { id: 'a', headers: { 'x-request-id': '1' } }));
+    expect(await run(bob.statement.get('a').result())).to.equal(result);
   });
 
   it('is closed to a handler that works for another user', async () => {
