@@ -85,6 +85,17 @@ describe('the holder of an exclusive key', () => {
     });
   }
 
+  it('does not acquire with a reply that has waited through a suspend', async () => {
+    const { metadata } = own;
+    const { entries } = metadata;
+    metadata.entries = async function* (...given) {
+      yield* entries.apply(metadata, given);
+      const wokeMs = cluster.clock.wallMs() + LONG.ttlMs;
+      cluster.clock.wallMs = () => wokeMs;
+    };
+    expect((await cluster.failure(metadata.tryLock('a', LONG))).reason).to.equal('LOCK_LOST');
+  });
+
   it('is notified before a waiter acquires the lock, if both are equally far from the directors', async () => {
     const lock = await cluster.run(own.metadata.lock('a', LONG));
     const stateAtHandover = other.lock('a').then(() => stateOf(lock));
