@@ -15,7 +15,8 @@ import { isUnsuccessful, type JobAttempt, type JobError, type JobStatus, originO
 
 /**
  * The handle of a job, in any process. All methods need the permission to call the job's method, and any that its
- * handler has checked. All but `status` and `remove` fail with `JOB_UNKNOWN` if there is no such job.
+ * handler has checked. If the handler has looked at its caller, they fail with `FORBIDDEN` for another client, and with
+ * `JOB_ID_CONFLICT` for another user. All but `status` and `remove` fail with `JOB_UNKNOWN` if there is no such job.
  */
 export interface Job<Out = unknown> {
   /** `service.method`. */
