@@ -183,6 +183,10 @@ describe('the errors of handlers at the gateway', () => {
     expect(inspect(await failure(client.service(Outer).run('reworded')), { depth: 5 })).not.to.include(SECRET);
   });
 
+  it('sends a cluster client no digest with a reworded error', async () => {
+    expect(rejectedInputOf((await failure(client.service(Failing).run('reworded'))) as RpcError)).to.equal(undefined);
+  });
+
   it('hides the error of a call that authenticate makes', async () => {
     const authenticate = async (): Promise<string> => String(await client.service(Inner).unary(SECRET as never));
     expect(await send('/failing/run', post(''), { authenticate }))

@@ -35,6 +35,12 @@ describe('a guarded logger', () => {
     });
   }
 
+  it('copies an error in any field', () => {
+    const lines: string[] = [];
+    guardedLogger(pino({}, { write: (line) => void lines.push(line) })).warn({ problem: denied() }, 'failed');
+    expect(lines[0]).to.include('E_DENIED').and.not.include('secret');
+  });
+
   it('keeps the class, the code and the stack of an error', () => {
     const error = denied();
     const { err } = JSON.parse(logsOf(error)[0]!);

@@ -97,6 +97,11 @@ describe('declared errors', () => {
     'a tuple': [v.tuple([User]), [row, 'secret'], [user]],
     'a Set': [v.set(User), new Set([row]), new Set([user])],
     'a Map': [v.map(v.string(), User), new Map([['a', row]]), new Map([['a', user]])],
+    'a filtered Map': [
+      z.map(z.string(), z.string()).transform((map) => new Map([...map].filter(([key]) => key === 'name'))),
+      new Map(Object.entries(row)),
+      new Map(Object.entries(user)),
+    ],
     'transforms and defaults': [
       z.object({
         name: z.string().transform((name) => name.length),

@@ -54,6 +54,13 @@ describe('the text of an error that a handler passes on', () => {
     });
   }
 
+  it('is withheld although it is transient, if its cause is in a log', () => {
+    const failureId = '0123456789abcdef';
+    const { error } = passOn(asOperationError(clusterError('UNAVAILABLE', 'secret', { retryable: true, failureId })));
+    expect(error).to.include({ failureId });
+    expect(sent(error)).not.to.include('secret');
+  });
+
   it("loses only an actor's key if it reports overload", () => {
     const { error, logged } = passOn(
       operationError('OVERLOADED', '2 calls are queued for actor cart "secret" (mailboxMax)'),
