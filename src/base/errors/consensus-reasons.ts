@@ -212,7 +212,7 @@ export const CONSENSUS_REASONS = {
     arrived: 'atHandler',
     againstPeer: false,
     passing: 'unknown',
-    meaning: 'the lease of a held lock or election has ended',
+    meaning: 'a lock or election has lost its lease or its key',
     remedy: 'stop the protected work, then acquire it again',
   },
   DISK_FULL: {
