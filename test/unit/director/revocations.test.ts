@@ -40,8 +40,8 @@ describe('an entry of the deny list', () => {
   for (const name of ['old', 'new', 'key']) {
     it(`for the fingerprint "${name}" gets all certificates of the key that were seen before`, () => {
       const { control, see, deny } = director();
-      see('old', 'key');
       see('other', 'other key');
+      see('old', 'key');
       see('new', 'key');
       deny(name);
       expect(control.state?.denied).to.have.members(['old', 'new', 'key']);
