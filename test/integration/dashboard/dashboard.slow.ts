@@ -51,8 +51,8 @@ describe('the dashboard over HTTP', () => {
     await using _worker = await Worker.start({ listen: '127.0.0.1:0', join, tls, services, logger: silentLogger });
     const [snapshot] = await firstEvents(`${dashboardUrl}dashboard/live`);
     const { verdict, nodes } = snapshot as ClusterSnapshot;
-    expect(verdict).to.include({ state: 'down', summary: 'worker w1 is not ready (gpu: it is too hot)' });
-    expect(nodes.find(({ id }) => id === 'w1')).to.include({ unready: 'gpu: it is too hot' });
+    expect(verdict).to.include({ state: 'down', summary: 'worker w1 is not ready (gpu: the health check has failed)' });
+    expect(nodes.find(({ id }) => id === 'w1')).to.include({ unready: 'gpu: the health check has failed' });
   });
 
   it('shows keys, but never the internal keys of the cluster', async () => {

@@ -195,7 +195,8 @@ describe('a job with children', () => {
   it('fails beyond 16 levels', async () => {
     const { work, run, runs } = await family();
     const chain = (depth: number): Task => (depth === 0 ? {} : { children: [chain(depth - 1)] });
-    await rejects(run((await run(work.single(chain(17)))).result()), /can have 16 ancestors/);
+    const error = await run((await run(work.single(chain(17)))).result().catch((thrown: unknown) => thrown));
+    expect(error).to.include({ code: 'OUT_OF_RANGE' }).and.to.have.property('failureId');
     expect(runs).to.have.length(17);
   });
 
