@@ -43,6 +43,22 @@ describe('a child whose id exists', () => {
     expect(started.filter((id) => id === 'cover')).to.have.length(1);
   });
 
+  it('is not replaced by a submitter that may not remove it', async () => {
+    const { work, run, advance, runs, tenant } = await bookCluster();
+    const acme = await tenant('acme', ['call:*', 'publish']);
+    async function startParent() {
+      await run(work.safe.get('a').remove());
+      await run(work.safe({ ms: 1e9 }, { id: 'a' }));
+      await advance(2_000);
+      return { id: 'x', parent: runs.at(-1)!.context };
+    }
+    await run((await run(acme.render({ text: 'first', permission: 'publish' }, await startParent()))).result());
+    const options = await startParent();
+    const shop = await tenant('shop', ['call:*']);
+    await rejects(run(shop.render({ text: 'second' }, options)), /has another input/);
+    expect(await run(acme.render({ text: 'second' }, options))).to.include({ isDuplicate: false });
+  });
+
   it('is not replaced while another parent needs it', async () => {
     const { books, build, run, failing } = await bookCluster();
     failing.add('b');
