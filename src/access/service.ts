@@ -52,9 +52,11 @@ export const AccessService = defineService('flotilla.access', {
     input: v.config(v.object({ who: v.string(), rights: v.optional(v.array(v.string())) }), { abortEarly: true }),
   }),
   denied: unary<Record<string, never>, { readonly certificates: readonly DeniedCertificate[] }>({ idempotent: true }),
-  deny: unary<DeniedCertificate, Record<string, never>>({ input: deniedSchema }),
+  deny: unary<DeniedCertificate, Record<string, never>>({ input: v.config(deniedSchema, { abortEarly: true }) }),
   /** Removes all entries for the key of a certificate from the deny list. */
-  readmit: unary<Omit<DeniedCertificate, 'note'>, Record<string, never>>({ input: certificateSchema }),
+  readmit: unary<Omit<DeniedCertificate, 'note'>, Record<string, never>>({
+    input: v.config(certificateSchema, { abortEarly: true }),
+  }),
   limits: unary<Record<string, never>, { readonly limits: readonly KeyLimitUse[] }>({ idempotent: true }),
   /** Replaces the limit for the keys with a prefix. Without `bytesMax` and `keysMax` it is removed. */
   setLimit: unary<Omit<KeyLimitUse, 'bytes' | 'keys'>, Record<string, never>>({ input: limitSchema }),
