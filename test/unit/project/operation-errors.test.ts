@@ -25,6 +25,7 @@ const SERVERS = [
   'registry/server/',
   'rpc/server/',
   'worker/jobs.ts',
+  'worker/peer-rules.ts',
   // `peer.demand` rejects the call on behalf of its handler.
   'rpc/access-policy.ts',
 ];
