@@ -226,7 +226,9 @@ describe('a job whose handler reads a header', () => {
     await run(ann.export({ child: BY_USER, id: 'may', delayMs: '1d' }, as('ann')));
     await advance(5_000);
     const { fetch, errors, cancelAll } = client.service(Bank);
-    await rejects(run(fetch('march', as('bob'))), /other values in headers/);
+    expect(await run(fetch('march', as('bob')).catch((error: unknown) => error))).to.include({
+      reason: 'JOB_ID_CONFLICT',
+    });
     expect(await run(fetch('march', as('ann')))).to.equal('statement of ann');
     expect(await run(errors(undefined, as('bob')))).to.deep.equal([null, null, null]);
     expect(await run(errors(undefined, as('ann')))).to.deep.equal([null, 'statement of ann', null]);
