@@ -8,7 +8,7 @@ import type { AnyMethod } from './service.js';
 
 /**
  * Declares the errors that a method's handler throws deliberately: for each code, a synchronous schema of the error's `details`.
- * A worker sends only those fields of the details that the schema keeps.
+ * A worker sends only what the schema keeps of the details.
  *
  * ```ts
  * const Shop = defineService('shop', {
@@ -71,7 +71,7 @@ export type ErrorOf<D extends MethodErrors> = {
   };
 }[keyof D['declaredErrors']];
 
-/** Both sides check the details, so neither may transform them, and they have the schema's input type. */
+/** Both sides check the details, so they have the schema's input type. */
 export type DetailsOf<Schema> =
   Schema extends StandardSchemaV1<infer Details, unknown> ? Exclude<Details, undefined> : never;
 

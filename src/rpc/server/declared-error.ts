@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import {
   FlotillaError,
@@ -16,8 +17,8 @@ import { runSchema } from './run-schema.js';
 
 /**
  * Like `new RpcError(code, message, options)`, but checks the code and the details against what the method declares with
- * `withErrors`. The details lose the fields that the schema does not keep. Its transforms and defaults are not applied, because
- * the caller checks the details with the same schema.
+ * `withErrors`. The details lose what the schema removes or masks. Its defaults and conversions, such as that of a string to a
+ * `Date`, are not applied, because the caller checks the details with the same schema.
  *
  * ```ts
  * throw declaredError(Shop.methods.price, 'NOT_FOUND', `there is no ${item}`, { details: { item } });
@@ -44,13 +45,11 @@ export function declaredError<D extends MethodErrors, Code extends keyof D['decl
     throw invalid(`the details of the error ${code} do not match their schema at ${paths[0]}`);
   }
   const details = keptPart(options.details, result.value);
-  if (check(schema, details).issues !== undefined) {
-    throw invalid(`the schema of the error ${code} must not rename or restructure the fields of its details`);
-  }
+  if (!isStable(schema, details)) throw invalid(UNSTABLE);
   return new RpcError(code, message, { ...options, details, reason: 'APPLICATION' });
 }
 
-/** Removes the fields that a method's schema does not keep from an error that matches it, however the handler has created the error. */
+/** Removes what a method's schema does not keep from an error that matches it, however the handler has created the error. */
 export function withDeclaredDetails(
   error: RpcError,
   method: (AnyMethod & Partial<MethodErrors>) | undefined,
@@ -62,6 +61,7 @@ export function withDeclaredDetails(
     const result = check(schema, error.details);
     if (result.issues !== undefined) return error;
     details = keptPart(error.details, result.value);
+    if (!isStable(schema, details)) details = { omitted: UNSTABLE };
   } catch {
     details = { omitted: 'the schema of a declared error must be synchronous, and must not throw' };
   }
@@ -72,11 +72,19 @@ function check(schema: StandardSchemaV1, details: unknown): StandardSchemaV1.Res
   return runSchema(schema, () => checkDetails(schema, details));
 }
 
-/** Returns those parts of `given` that have a counterpart in `output`, which a schema has made of it. */
+/** The caller checks the details again, and so does each worker that passes them on. */
+function isStable(schema: StandardSchemaV1, details: unknown): boolean {
+  const result = check(schema, details);
+  return result.issues === undefined && isDeepStrictEqual(keptPart(details, result.value), details);
+}
+
+/** Returns what is left of `given` in `output`, which a schema has made of it, in the form of the schema's input. */
 function keptPart(given: unknown, output: unknown): unknown {
-  if (given === output || typeof given !== 'object' || given === null) return given;
+  if (given === output) return given;
   const type = typeOf(given);
-  if (type === 'Date' || ArrayBuffer.isView(given)) return given;
+  if (typeof given !== 'object' || given === null || type === 'Date' || ArrayBuffer.isView(given)) {
+    return isConversion(given, output) ? given : output;
+  }
   if (type === 'Array' || type === 'Set') {
     const kept = ['Array', 'Set'].includes(typeOf(output)) ? [...(output as unknown[])] : [];
     const items = [...(given as unknown[])].slice(0, kept.length).map((item, at) => keptPart(item, kept[at]));
@@ -87,6 +95,17 @@ function keptPart(given: unknown, output: unknown): unknown {
     const entries = [...(given as Map<unknown, unknown>)].filter(([key]) => kept.has(key));
     return new Map(entries.map(([key, item]) => [key, keptPart(item, kept.get(key))]));
   }
-  const fields = typeOf(output) === 'Object' ? Object.entries(output as object).filter(([key]) => key in given) : [];
-  return objectOf(fields.map(([key, item]) => [key, keptPart(Reflect.get(given, key), item)]));
+  // A schema also reads the fields that `toJSON` hides.
+  const shown = 'toJSON' in given && typeof given.toJSON === 'function' ? Object(given.toJSON()) : given;
+  const fields = typeOf(output) === 'Object' ? Object.entries(output as object).filter(([key]) => key in shown) : [];
+  return objectOf(fields.map(([key, item]) => [key, keptPart(shown[key], item)]));
 }
+
+/** Whether `output` is the whole of `given` in another type, as `5n` is of `'5'`. */
+function isConversion(given: unknown, output: unknown): boolean {
+  if (typeof given === typeof output) return false;
+  if (typeOf(given) !== 'Date' && typeOf(output) !== 'Date') return String(given) === String(output);
+  return new Date(given as Date).getTime() === new Date(output as Date).getTime();
+}
+
+const UNSTABLE = 'the schema of a declared error must accept its own output, and leave it unchanged';

@@ -89,6 +89,8 @@ describe('declared errors', () => {
   const row = { name: 'ann', hash: 'secret' };
   const User = v.object({ name: v.string() });
   const user = { name: 'ann' };
+  const CARD = '4000000000001234';
+  const lastFour = (card: string): string => card.slice(-4);
   const kept = {
     'an object': [User, row, user],
     'a loose object': [v.looseObject({}), row, row],
@@ -102,15 +104,38 @@ describe('declared errors', () => {
       new Map(Object.entries(row)),
       new Map(Object.entries(user)),
     ],
-    'transforms and defaults': [
+    'conversions and defaults': [
       z.object({
-        name: z.string().transform((name) => name.length),
-        at: z.date().transform(String),
+        id: z.string().transform(BigInt),
+        from: z.string().transform((text) => new Date(text)),
+        to: z.date().transform(Number),
         page: z.number().default(1),
       }),
-      { ...row, at: new Date(5) },
-      { ...user, at: new Date(5) },
+      { ...row, id: '7', from: '2026-01-01', to: new Date(5) },
+      { id: '7', from: '2026-01-01', to: new Date(5) },
     ],
+    'a mask': [z.object({ card: z.string().transform(lastFour) }), { card: CARD }, { card: '1234' }],
+    'a value that is dropped': [
+      z.object({
+        pin: z
+          .number()
+          .optional()
+          .transform(() => undefined),
+      }),
+      { pin: 1234 },
+      { pin: undefined },
+    ],
+    'a rounded date': [
+      z.date().transform((date) => new Date(Date.UTC(date.getUTCFullYear()))),
+      new Date('1990-05-17'),
+      new Date('1990-01-01'),
+    ],
+    'a filtered array': [
+      z.array(z.string()).transform((names) => names.filter((name) => name !== 'secret')),
+      ['secret', 'ann'],
+      ['ann'],
+    ],
+    'a field that toJSON hides': [z.looseObject({}), Object.assign(Object.create({ toJSON: () => user }), row), user],
   } as const;
 
   for (const [what, [schema, given, expected]] of Object.entries(kept)) {
@@ -142,10 +167,24 @@ describe('declared errors', () => {
       expect(JSON.stringify(error.details)).not.to.include('secret');
     }
     expect(() => declaredError(asynchronous, 'ABORTED', '', { details: row })).to.throw(/must be synchronous/);
-    expect(() => declaredError(restructuring, 'ABORTED', '', { details: row })).to.throw(
-      /must not rename or restructure/,
-    );
+    expect(() => declaredError(restructuring, 'ABORTED', '', { details: row })).to.throw(/must accept its own output/);
   });
+
+  const unstable = {
+    'rejects its own output': z.string().length(16).transform(lastFour),
+    'changes its own output': z.string().transform((card) => card.slice(1)),
+    'makes a value of another type': z.string().transform((card) => card.length),
+    'makes an unrelated date': z.string().transform(() => new Date(0)),
+  };
+  for (const [what, schema] of Object.entries(unstable)) {
+    it(`send no details if the schema ${what}`, () => {
+      const definition = withErrors(unary(), { ABORTED: schema });
+      const options = { details: CARD };
+      const error = errorOfHandler(new RpcError('ABORTED', 'no', options), 'shop.buy', { served: { definition } });
+      expect(error.details).to.have.all.keys('omitted');
+      expect(() => declaredError(definition, 'ABORTED', 'no', options)).to.throw(/must accept its own output/);
+    });
+  }
 
   it('can be added to, but not declared twice', () => {
     expect(withErrors(buy, { ABORTED: v.null() }).declaredErrors).to.have.keys('NOT_FOUND', 'OUT_OF_RANGE', 'ABORTED');
