@@ -34,7 +34,15 @@ export { ByteWriter, copyBytes, uintBytes } from './bytes/byte-writer.js';
 export { CRC_FRAME_BYTES, type Crc32, combineCrc32 } from './bytes/crc32.js';
 export { SendBuffer } from './bytes/send-buffer.js';
 export { type Deferred, deferred, type Settle } from './deferred.js';
-export { causesOf, describeThrown, errorFields, fieldOf, messageOrCause, ownMessage } from './errors/causes.js';
+export {
+  causesOf,
+  describeThrown,
+  errorFields,
+  fieldOf,
+  loggableMessage,
+  messageOrCause,
+  ownMessage,
+} from './errors/causes.js';
 export { CLOSE_CODES } from './errors/close-codes.js';
 export { connectionLimitMessage, showsConnectionLimit } from './errors/connection-limit.js';
 export { CONSENSUS_REASONS } from './errors/consensus-reasons.js';
@@ -67,6 +75,7 @@ export {
   withoutInternalDetails,
 } from './errors/errors.js';
 export { isFailureId, type LoggedFailure, loggedFailureOf, newFailureId } from './errors/failure-id.js';
+export { loggableError } from './errors/loggable.js';
 export { type ErrorOrigin, originOf, rejectedInputOf, setOrigin, setRejectedInput } from './errors/origin.js';
 export { RPC_CODES, type RpcCode, SERVER_FAULTS } from './errors/reason-row.js';
 export { SETUP_REASONS } from './errors/setup-reasons.js';

@@ -55,15 +55,25 @@ export function ownMessage(thrown: unknown): string {
   return textField(thrown, 'message');
 }
 
-/** The message of a thrown value. A schema's message may quote what it has rejected, so the paths and kinds of its issues replace it. */
+/**
+ * The message of a thrown value, without the data that Flotilla or a schema has quoted in it. The paths and kinds of a schema's
+ * issues replace its message. A key that does not look like the name of a field is data, such as an e-mail address in a record.
+ */
 export function loggableMessage(thrown: unknown): string {
   const message = ownMessage(thrown);
-  if (!QUOTED_VALUE.test(message)) return message;
+  if (!QUOTED_VALUE.test(message)) {
+    return REASONS_WITH_PATH.includes(textField(thrown, 'reason')) ? message.replace(QUOTED_KEY, '[…]') : message;
+  }
   const issues = fieldOf(fieldOf(thrown, 'details'), 'issues');
-  const places = (Array.isArray(issues) ? issues : []).map((issue) =>
-    [fieldOf(issue, 'kind'), 'at', fieldOf(issue, 'path') || 'the top level'].filter(Boolean).join(' '),
-  );
+  const places = (Array.isArray(issues) ? issues : []).map(placeOf);
   return message.replace(QUOTED_VALUE, () => (places.length === 0 ? '' : ` (${places.join(', ')})`));
+}
+
+function placeOf(issue: unknown): string {
+  const path = textField(issue, 'path');
+  // A key may contain dots, so no part of such a path is safe.
+  const shown = path.split('.').every((key) => FIELD_OR_INDEX.test(key)) ? path : 'a path with data in its keys';
+  return `${textField(issue, 'kind')} at ${path === '' ? 'the top level' : shown}`.trimStart();
 }
 
 /** A property of a thrown value; `undefined` if its getter throws. */
@@ -130,6 +140,10 @@ function textField(value: unknown, name: string): string {
 
 /** What follows the words of `schemaMismatch`. */
 export const QUOTED_VALUE = /(?<=does not match its schema): .*/s;
+/** A step of a path that `formatPath` has written. */
+const QUOTED_KEY = /\["(?:[^"\\]|\\.)*"\]/g;
+const REASONS_WITH_PATH = ['INPUT_INVALID', 'OUTPUT_INVALID', 'MESSAGE_TOO_LARGE'];
+const FIELD_OR_INDEX = /^[\p{L}_$]*(\d{1,3}[\p{L}_$]*)?$/u;
 /** Leaves space for the causes after a long message. */
 const DESCRIPTION_CHARS_MAX = 4_096;
 const KEYS_MAX = 8;

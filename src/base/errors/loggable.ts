@@ -1,6 +1,6 @@
 /** What of an error may reach a log or a trace: its own message and stack, and nothing that only happens to be attached to it. */
 import { isError } from '../realms.js';
-import { causesOf, describeThrown, fieldOf, loggableMessage, QUOTED_VALUE } from './causes.js';
+import { causesOf, describeThrown, fieldOf, loggableMessage, ownMessage, QUOTED_VALUE } from './causes.js';
 
 /**
  * Copies an error and its causes without their other properties. Those of a library's error can hold anything, at any depth:
@@ -19,13 +19,16 @@ export function loggableError(thrown: unknown, pending = new Set(causesOf(thrown
   const name = String(fieldOf(thrown, 'name'));
   const stack = String(fieldOf(thrown, 'stack') ?? '');
   const frames = stack.split('\n').filter((line) => line.startsWith('    at '));
-  const copy = new Error(message);
-  // Loggers name an error by its constructor.
-  const hidden = { name, cause, constructor: fieldOf(thrown, 'constructor'), errors: errors[0] && errors };
+  // Loggers name an error by its class. The original class could show more, as through `toJSON`.
+  const className = String(fieldOf(fieldOf(thrown, 'constructor'), 'name') ?? name);
+  const Copy = Object.defineProperty(class extends Error {}, 'name', { value: className });
+  const copy = new Copy(message);
+  const hidden = { name, cause, errors: errors[0] && errors };
   for (const [key, value] of Object.entries(hidden)) {
     if (value !== undefined) Object.defineProperty(copy, key, { value, writable: true, configurable: true });
   }
-  copy.stack = QUOTED_VALUE.test(stack) ? [`${name}: ${message}`, ...frames].join('\n') : stack;
+  const quotesData = message !== ownMessage(thrown) || QUOTED_VALUE.test(stack);
+  copy.stack = quotesData ? [`${name}: ${message}`, ...frames].join('\n') : stack;
   for (const key of IDENTIFYING_FIELDS) {
     const value = fieldOf(thrown, key);
     if (typeof value === 'string' || typeof value === 'number') Reflect.set(copy, key, value);

@@ -18,6 +18,8 @@ export class FailureLog {
     const { identity, logger, random = { bytes: randomBytes } } = this.server;
     const failureId = newFailureId(random);
     const traceId = logScope?.traceId ?? TRACEPARENT.exec(headers.traceparent ?? '')?.[1];
+    const text = describeThrown(err, ownMessage);
+    const quotesValue = text !== describeThrown(err);
     const fields = {
       ...(detail === undefined ? {} : { detail }),
       method,
@@ -25,12 +27,11 @@ export class FailureLog {
       failureId,
       ...(traceId === undefined ? {} : { traceId }),
       ...errorFields(err),
+      ...(quotesValue ? { hint: 'the log level debug shows the rejected value' } : {}),
     };
-    const text = describeThrown(err, ownMessage);
-    const quotesValue = text !== describeThrown(err);
     const log = (): void => {
       logger.error(fields, 'handler failed');
-      if (quotesValue) logger.debug({ method, failureId, text }, 'a schema has rejected a value');
+      if (quotesValue) logger.debug({ method, failureId, text }, 'a value was rejected');
     };
     if (logScope?.resource === undefined) log();
     else logScope.resource.runInAsyncScope(log);

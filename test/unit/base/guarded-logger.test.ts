@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { expect } from 'chai';
 import { pino } from 'pino';
-import { errorFields, guardedLogger, RpcError } from '../../../src/base/index.js';
+import { errorFields, guardedLogger, RpcError, silentLogger } from '../../../src/base/index.js';
 import { standardLogger } from '../../../src/system/index.js';
 
 /** What pino and the standard logger write for a thrown value. */
@@ -27,6 +27,12 @@ describe('a guarded logger', () => {
     'a cause': new Error('outer', { cause: denied() }),
     'a member of an AggregateError': new AggregateError([denied()], 'all failed'),
     'a cause that is no error': new Error('outer', { cause: { ...request, message: 'denied' } }),
+    'an error with toJSON': Object.assign(
+      new (class extends Error {
+        toJSON = () => request;
+      })('denied'),
+      request,
+    ),
     'a value that is no error': { ...request, message: 'denied' },
   };
   for (const [what, value] of Object.entries(thrown)) {
@@ -45,6 +51,40 @@ describe('a guarded logger', () => {
     const error = denied();
     const { err } = JSON.parse(logsOf(error)[0]!);
     expect(err).to.deep.equal({ type: 'TypeError', message: 'denied', code: 'E_DENIED', stack: error.stack });
+    expect(logsOf(error)[1]).to.include('\n  TypeError: denied\n');
+  });
+
+  it('passes an Error, which error trackers require', () => {
+    let logged: unknown;
+    guardedLogger({
+      ...silentLogger,
+      error: (fields) => {
+        logged = Reflect.get(fields, 'err');
+      },
+    }).error({ err: denied() }, 'failed');
+    expect(logged).to.be.instanceOf(Error).and.include({ name: 'TypeError', message: 'denied' });
+  });
+
+  const paths = {
+    'lines.12.address2': true,
+    'files.0.sha256Sum': true,
+    'users.ann.secret@example.com': false,
+    'cards.4000000000001234.limit': false,
+    'sessions.a1b2c3': false,
+  };
+  for (const [path, isShown] of Object.entries(paths)) {
+    it(`${isShown ? 'writes' : 'omits'} the path ${path} of an issue`, () => {
+      const details = { issues: [{ path }] };
+      const error = RpcError.of('INPUT_INVALID', `the input does not match its schema: ${path}: bad`, { details });
+      const place = isShown ? path : 'a path with data in its keys';
+      for (const line of logsOf(error)) expect(line).to.include(`its schema (at ${place})`);
+    });
+  }
+
+  it('omits the quoted keys on the path to a value that cannot be sent', () => {
+    const error = RpcError.of('OUTPUT_INVALID', 'output.users["a\\"]secret"]["secret@b"].save is a function');
+    for (const line of logsOf(error)) expect(line).to.include('output.users[…][…].save').and.not.include('secret');
+    for (const line of logsOf(new TypeError('row["a"] is null'))) expect(line).not.to.include('…');
   });
 
   it("writes where a schema has rejected a value, but not the schema's message", () => {
