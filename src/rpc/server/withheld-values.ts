@@ -35,6 +35,8 @@ export function withoutValues(error: RpcError, thrown: RpcError, call: FailedCal
 /** `undefined` if the error describes only the cluster, such as a lost connection. */
 function replacementOf(thrown: RpcError, { method, jobCall }: FailedCall): Replacement | undefined {
   const { reason, message, details } = thrown;
+  // A worker further down has withheld the text, and has named the handler that is at fault.
+  if (WITHHELD.test(message)) return undefined;
   const failed = { message: `a request by the handler of ${method} has failed; the log has the cause` };
   switch (reason) {
     case 'OUTPUT_INVALID':
@@ -50,7 +52,7 @@ function replacementOf(thrown: RpcError, { method, jobCall }: FailedCall): Repla
     case 'APPLICATION': {
       // An actor's errors name its key. A transient one without a log entry is a lost connection or the like, further down.
       const isTransient = thrown.retryable && thrown.failureId === undefined;
-      return isTransient || message.startsWith('the handler of ') ? undefined : failed;
+      return isTransient ? undefined : failed;
     }
     default:
       // The status of a job names its children anyway.
@@ -73,4 +75,5 @@ interface Replacement {
 /** A count and its limit, which the path to the largest part of the message follows. */
 const EXCESS_BEFORE_PATH = /^the \w+ has [\w ,]+, but the limit [\w .,]+\d(?= \()/;
 const ACTOR_KEY = /(?<=\bactor \S+) ".*"/s;
-const KEY_PERMISSION = /^(read|write|watch)\b/;
+const KEY_PERMISSION = /^(read|write|watch)(?=:)/;
+const WITHHELD = /^(a request by )?the handler of /;

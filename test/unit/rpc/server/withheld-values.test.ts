@@ -3,6 +3,7 @@ import { expect } from 'chai';
 import {
   asOperationError,
   clusterError,
+  guardedLogger,
   operationError,
   RpcError,
   type RpcReason,
@@ -61,6 +62,29 @@ describe('the text of an error that a handler passes on', () => {
     expect(sent(error)).not.to.include('secret');
   });
 
+  it('keeps the name of the nested method that is at fault', () => {
+    for (const thrown of withheld) {
+      const nested = errorOfHandler(thrown, 'demo.inner');
+      expect(passOn(asOperationError(nested)).error.message).to.equal(nested.message);
+    }
+  });
+
+  it("is logged with a schema's message only at the level debug, to which the entry points", () => {
+    const lines = { error: '', debug: '' };
+    const logger = guardedLogger({
+      ...silentLogger,
+      error: (fields) => {
+        lines.error += inspect(fields);
+      },
+      debug: (fields) => {
+        lines.debug += inspect(fields);
+      },
+    });
+    errorOfHandler(operationError('OUTPUT_INVALID', 'the output does not match its schema: secret'), 'a.b', {}, logger);
+    expect(lines.error).to.include('log level debug').and.not.include('secret');
+    expect(lines.debug).to.include('secret');
+  });
+
   it("loses only an actor's key if it reports overload", () => {
     const { error, logged } = passOn(
       operationError('OVERLOADED', '2 calls are queued for actor cart "secret" (mailboxMax)'),
@@ -75,6 +99,7 @@ describe('the text of an error that a handler passes on', () => {
       operationError('NO_WORKER', 'text'),
       operationError('MESSAGE_TOO_LARGE', 'text'),
       operationError('FORBIDDEN', 'text', { details: { right: 'call:shop.buy' } }),
+      operationError('FORBIDDEN', 'text', { details: { right: 'read-reports' } }),
       asOperationError(clusterError('UNAVAILABLE', 'text', { retryable: true })),
     ];
     for (const thrown of kept) expect(passOn(thrown).error.message, thrown.reason).to.equal('text');
