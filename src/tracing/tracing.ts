@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module';
 import type { Attributes, Context, Span, SpanKind } from '@opentelemetry/api';
-import { FlotillaError, isError, messageOrCause, type RpcCode, RpcError, SERVER_FAULTS } from '../base/index.js';
+import { FlotillaError, loggableError, messageOrCause, type RpcCode, RpcError, SERVER_FAULTS } from '../base/index.js';
 import {
   type CallContext,
   type Carrier,
@@ -189,9 +189,9 @@ class CallSpan {
   fail(thrown: unknown): void {
     const { span } = this;
     const isOwn = !(thrown instanceof RpcError);
-    const error = isOwn ? RpcError.of('HANDLER_FAILED', String(thrown)) : thrown;
+    const error = isOwn ? RpcError.of('HANDLER_FAILED', String(loggableError(thrown))) : thrown;
     const { code, reason, failureId } = error;
-    if (isOwn) span.recordException(isError(thrown) ? thrown : String(thrown));
+    if (isOwn) span.recordException(loggableError(thrown));
     span.setAttribute('flotilla.reason', reason);
     if (failureId !== undefined) span.setAttribute('flotilla.failure_id', failureId);
     if (this.isFault(error)) {

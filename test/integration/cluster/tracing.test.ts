@@ -67,7 +67,7 @@ const shop = implement(Shop, {
     throw new RpcError('NOT_FOUND', 'there is no such thing');
   },
   fail: () => {
-    throw new TypeError('a mistake in the handler');
+    throw new TypeError('a mistake in the handler: the input does not match its schema: secret');
   },
   redirect: () => {
     throw RpcError.of('ACTOR_MOVED', 'another worker owns the actor');
@@ -244,6 +244,7 @@ describe('tracing()', () => {
     expect(server.attributes).to.include({ [CODE]: 'INTERNAL', 'error.type': 'INTERNAL' });
     const [event] = server.events;
     expect(event?.attributes?.['exception.stacktrace']).to.include('TypeError: a mistake in the handler');
+    expect(JSON.stringify([server.events, server.status])).not.to.include('secret');
     expect((await spanOf(SpanKind.CLIENT)).events).to.deep.equal([]);
   });
 
