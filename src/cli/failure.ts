@@ -40,8 +40,8 @@ export function exitCodeOf(error: unknown): number {
 }
 
 /** An error as one line without a newline, which begins like `flotilla: UNAVAILABLE (NO_WORKER): no worker serves a.b`. */
-export function errorLine(error: unknown): string {
-  return `flotilla: ${escapeText(oneLine(errorText(error)))}`;
+export function errorLine(error: unknown, readMessage = ownMessage): string {
+  return `flotilla: ${escapeText(oneLine(errorText(error, readMessage)))}`;
 }
 
 /** The object that is printed for an error with `--json`. */
@@ -71,14 +71,14 @@ export function systemCode(error: unknown): string {
   return String(error instanceof Error && 'code' in error ? error.code : error);
 }
 
-function errorText(error: unknown): string {
-  if (error instanceof RpcError) return `${error.code} (${error.reason}): ${error.message}${hintFor(error)}`;
+function errorText(error: unknown, readMessage: typeof ownMessage): string {
+  if (error instanceof RpcError) return `${error.code} (${error.reason}): ${readMessage(error)}${hintFor(error)}`;
   // The cause is what a pool's module has thrown.
   if (error instanceof FlotillaError && error.code === 'SERVICE_INVALID')
     return `${error.code}: ${describeThrown(error)}`;
   if (error instanceof FlotillaError) return `${error.code}: ${error.message}`;
   if (error instanceof CommandFailure && error.code !== undefined) return `${error.code}: ${error.message}`;
-  return plainMessage(error);
+  return plainMessage(error, readMessage);
 }
 
 function hintFor({ reason, message, failureId, failedNode }: RpcError): string {
@@ -91,8 +91,8 @@ function hintFor({ reason, message, failureId, failedNode }: RpcError): string {
   return HINTS[reason] ?? '';
 }
 
-function plainMessage(error: unknown): string {
-  return error instanceof CommanderError ? error.message.replace(/^error: /, '') : messageOrCause(error, ownMessage);
+function plainMessage(error: unknown, readMessage = ownMessage): string {
+  return error instanceof CommanderError ? error.message.replace(/^error: /, '') : messageOrCause(error, readMessage);
 }
 
 function oneLine(text: string): string {

@@ -1,4 +1,5 @@
 import { CommanderError } from 'commander';
+import { loggableMessage } from '../base/index.js';
 import { toJson } from '../observability/index.js';
 import { EXIT_OK, EXIT_USAGE, errorJson, errorLine, exitCodeOf } from './failure.js';
 import { warnOfNearMisses } from './input/near-misses.js';
@@ -16,7 +17,8 @@ export async function runProcess(): Promise<never> {
 }
 
 function onUnexpected(error: unknown): void {
-  printError(errorLine(error));
+  // It may come from a handler's nested call, and a worker's standard error is its log.
+  printError(errorLine(error, loggableMessage));
   process.exit(1);
 }
 

@@ -61,6 +61,8 @@ function loggerAt({ level, base }: LogOptions): Logger {
     // JSON escapes only ASCII control characters.
     hooks: { streamWrite: escapeLines },
     serializers: { error: stdSerializers.err, err: stdSerializers.err },
+    // An attached service logs its own fields.
+    redact: SECRET_FIELDS.flatMap((name) => [name, `*.${name}`, `*.*.${name}`]),
   };
   if (process.stderr.isTTY) {
     const who = [base.role, base.id].filter((part) => part !== undefined).join(' ');
@@ -83,5 +85,6 @@ export function auditFile(file: string, logger: Logger): (entry: AuditEntry) => 
   };
 }
 
+const SECRET_FIELDS = ['authorization', 'Authorization', 'cookie', 'password', 'secret', 'token', 'apiKey'];
 /** The standard logger lacks these two levels. */
 const STANDARD_LEVELS: Readonly<Record<string, LogLevel>> = { trace: 'debug', fatal: 'silent' };

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
-import { Sandbox, type Started, until } from './flotilla.js';
+import { PUBLIC_API, Sandbox, type Started, until } from './flotilla.js';
 import { writeProbeService } from './probe-service.js';
 import { PRODUCTION_TIMEOUTS } from './timeouts.js';
 
@@ -114,6 +114,22 @@ describe('a director and a worker as processes', () => {
     const { code, stderr } = await worker.ended;
     expect(code).to.equal(1);
     expect(stderr).to.equal('flotilla: nobody caught this\n');
+  });
+
+  it("write neither an attached service's secret fields nor a rejected value to stderr", async () => {
+    const module = `import { defineService, implement, RpcError } from '${PUBLIC_API}';
+      const fields = { password: 'hunter2', request: { path: '/pay', headers: { authorization: 'hunter2' } } };
+      const attach = ({ logger }) => ({
+        start() {
+          logger.warn(fields, 'attached');
+          Promise.reject(RpcError.of('INPUT_INVALID', 'the input does not match its schema: "hunter2"'));
+        },
+        drain: async () => {},
+        close() {},
+      });
+      export const careless = { ...implement(defineService('careless', {}), {}), rights: [], attach };`;
+    const { stderr } = await startWorker('--service', sandbox.file('careless.mjs', module)).ended;
+    expect(stderr).to.include('/pay').and.include('does not match its schema').and.not.include('hunter2');
   });
 
   it('are killed by the watchdog when their event loop is blocked', async () => {
