@@ -175,7 +175,9 @@ describe('the arguments of a call', () => {
       const [keys, options] = [{ prefix: '' }, { keysOnly: false }];
       const entries = metadata.entries(keys, options);
       [keys.prefix, options.keysOnly] = ['none', true];
-      expect((await cluster.run(collect(entries))).map(({ value }) => value[0]).join('')).to.equal('1231231231234');
+      const valuesOf = async (all: typeof entries) => (await cluster.run(collect(all))).map(({ value }) => value[0]);
+      expect((await valuesOf(entries)).join('')).to.equal('1231234');
+      expect((await valuesOf(metadata.entries({ prefix: 'flotilla/' }))).join('')).to.equal('123123');
     });
   });
 

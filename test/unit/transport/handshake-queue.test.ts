@@ -9,6 +9,7 @@ class Loop {
   private readonly deferred: (() => void)[] = [];
   readonly clock = {
     nowMs: () => this.ms,
+    wallMs: () => this.ms,
     defer: (run: () => void) => void this.deferred.push(run),
   } as unknown as Clock;
   readonly queue = handshakeQueue(this.clock);
