@@ -1,4 +1,5 @@
-import type { Metadata } from '../../metadata/index.js';
+import { isWithin, type KeyInterval, OWN_PREFIX, RpcError, skipsOwnKeys } from '../../base/index.js';
+import { type KeySelector, type Metadata, prefixRange } from '../../metadata/index.js';
 import { withMetadata } from '../connect-client.js';
 import { EXIT_OK } from '../failure.js';
 import { print, printError, printJson } from '../output/print.js';
@@ -14,19 +15,40 @@ export interface ExportFlags extends ReadFlags, SelectionFlags {
 /** Runs `kv export`, which prints one JSON object per key, all as they were at one revision. */
 export async function runExport(prefix: string | undefined, flags: ExportFlags): Promise<number> {
   const keys = selectionOf(prefix, flags);
+  const parts = partsAroundOwnKeys(
+    prefix === undefined ? { from: flags.from ?? '', to: flags.to } : prefixRange(prefix),
+  );
   return await withMetadata(flags, async (metadata) => {
-    let [count, leftOut, at] = [0, 0, 0];
-    for await (const { items, revision } of metadata.pages(keys, readOptions(flags))) {
-      const kept = flags.leased ? items : items.filter(({ lease }) => lease === 0);
-      for (const { key, value } of kept) printJson({ key, ...valueJson(value) });
-      count += kept.length;
-      leftOut += items.length - kept.length;
-      at = revision;
+    let [count, leased, revision] = [0, 0, flags.revision];
+    const notes: string[] = [];
+    async function printKeys(selected: KeySelector): Promise<void> {
+      for await (const page of metadata.pages(selected, { ...readOptions(flags), revision })) {
+        const kept = flags.leased ? page.items : page.items.filter(({ lease }) => lease === 0);
+        for (const { key, value } of kept) printJson({ key, ...valueJson(value) });
+        count += kept.length;
+        leased += page.items.length - kept.length;
+        revision = page.revision;
+      }
     }
-    const rest = leftOut === 0 ? '' : `; ${leftOut} keys with a lease left out (--leased includes them)`;
-    printError(`flotilla: exported ${count} keys as of revision ${at}${rest}`);
+    if (parts === undefined) await printKeys(keys);
+    for (const part of parts ?? []) {
+      await printKeys(part).catch((error: unknown) => {
+        if (!isWithin(OWN_PREFIX, part) || RpcError.from(error).reason !== 'FORBIDDEN') throw error;
+        notes.push(`actors and schedules left out (they need the permission read:${OWN_PREFIX}*)`);
+      });
+    }
+    if (leased > 0) notes.push(`${leased} keys with a lease left out (--leased includes them)`);
+    printError([`flotilla: exported ${count} keys as of revision ${revision}`, ...notes].join('; '));
     return EXIT_OK;
   });
+}
+
+/** Cuts a range that would skip Flotilla's own keys into parts, one of which names them. `undefined` for other ranges. */
+function partsAroundOwnKeys({ from, to }: KeyInterval): KeyInterval[] | undefined {
+  if (!skipsOwnKeys({ from, to })) return undefined;
+  const own = prefixRange(OWN_PREFIX);
+  const cuts = [own.from, own.to as string].filter((cut) => cut > from && (to === undefined || cut < to));
+  return [from, ...cuts].map((start, at) => ({ from: start, to: cuts[at] ?? to }));
 }
 
 /** Runs `kv import`, which puts the keys that `kv export` printed. It checks the whole file first, and can be retried after a failure. */

@@ -125,4 +125,20 @@ describe('permissions, from the command line', () => {
       'director:d1 client:operator flotilla.access.readmit ok',
     ]);
   });
+
+  it('decide whether an export has the states of actors, and it reports their omission', async () => {
+    const lines = ['flotilla', 'flotilla/actors/cart/state/1', 'flotilla0'].map(
+      (key) => `{"key":"${key}","value":"1"}\n`,
+    );
+    sandbox.file('all.jsonl', lines.join(''));
+    expect((await flotilla(['kv', 'import', 'all.jsonl'], 'client')).stderr).to.include('the import is incomplete');
+    expect((await flotilla(['kv', 'import', 'all.jsonl'])).code).to.equal(0);
+    expect((await flotilla(['kv', 'export'])).stdout).to.include(lines.join(''));
+    expect((await flotilla(['kv', 'export', '--to', 'flotilla/b'])).stdout).to.equal(lines.slice(0, 2).join(''));
+    const partial = await flotilla(['kv', 'export', 'flot'], 'client');
+    expect(partial).to.include({ code: 0, stdout: `${lines[0]}${lines[2]}` });
+    expect(partial.stderr).to.include('actors and schedules left out');
+    expect((await flotilla(['kv', 'export', 'flotilla/'], 'client')).code).to.equal(1);
+    expect((await flotilla(['kv', 'export'], 'anna')).code).to.equal(1);
+  });
 });
