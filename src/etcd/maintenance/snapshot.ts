@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
-import { ALL_KEYS, type MetadataUser } from '../../metadata/index.js';
+import { OWN_PREFIX } from '../../base/index.js';
+import { ALL_KEYS, type KeyRange, type MetadataUser, prefixRange } from '../../metadata/index.js';
 import { nextIteration } from '../../system/index.js';
 import type { EtcdContext, RequestOrigin } from '../context.js';
 import { etcdError } from '../errors.js';
@@ -91,13 +92,15 @@ async function databaseOf(context: EtcdContext, caller: RequestOrigin): Promise<
 /** etcd identifies an item by its revision and its index among the changes of that revision. */
 async function entriesAt(context: EtcdContext, revision: number, caller: RequestOrigin): Promise<readonly BoltEntry[]> {
   const pages: (readonly EncodedChange[])[] = [];
-  await readPages(context, { range: ALL_KEYS, revision }, caller, (items) => {
-    const changes = items.map((item) => ({
-      revision: item.modRevision,
-      value: encodeMessage(KeyValueSchema, keyValueOf(item, context.leaseIds)),
-    }));
-    pages.push(changes.sort(byRevision));
-  });
+  for (const range of rangesFor(context, caller.user)) {
+    await readPages(context, { range, revision }, caller, (items) => {
+      const changes = items.map((item) => ({
+        revision: item.modRevision,
+        value: encodeMessage(KeyValueSchema, keyValueOf(item, context.leaseIds)),
+      }));
+      pages.push(changes.sort(byRevision));
+    });
+  }
   const changes = await mergeSorted(pages, byRevision, (merge) => context.schedule(caller, merge));
   const entries: BoltEntry[] = [];
   let [last, number] = [0, 0];
@@ -110,6 +113,17 @@ async function entriesAt(context: EtcdContext, revision: number, caller: Request
   };
   while (entries.length < changes.length) await context.schedule(caller, addSome);
   return entries;
+}
+
+/** A snapshot may serve as a backup, so it has Flotilla's own keys if the user may read them. The protocol cannot report an omission. */
+function rangesFor({ host }: EtcdContext, user: MetadataUser): readonly KeyRange[] {
+  const own = prefixRange(OWN_PREFIX);
+  const permission = `read:${OWN_PREFIX}*`;
+  if (user.may(permission)) return [ALL_KEYS, own];
+  if (host.store.machine.countKeys(own, 0, 0).found > 0) {
+    host.logger.warn({ client: user.id, permission }, 'an etcd snapshot omits actors, schedules and locks');
+  }
+  return [ALL_KEYS];
 }
 
 interface EncodedChange {
