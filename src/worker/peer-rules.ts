@@ -1,6 +1,6 @@
 import * as v from 'valibot';
 import type { AccessControl, AccessFollower } from '../access/index.js';
-import { type NodeId, pause, processHealth, RpcError, type SocketAddress } from '../base/index.js';
+import { type NodeId, pause, processHealth, RpcError, type SocketAddress, sample } from '../base/index.js';
 import type { NodeRuntime } from '../node/index.js';
 import { type ChannelPool, defineService, type Implementation, implement, methodRef, unary } from '../rpc/index.js';
 
@@ -32,7 +32,9 @@ export class PeerRules {
   private evidence: { readonly sinceMs: number; readonly witness: NodeId; readonly lastMs: number } | undefined;
   /** The peer whose answer to the last question has reported newer rules. */
   private askAgain: NodeId | undefined;
-  private nextPeer: number | undefined;
+  /** The peers of the current round of questions, and how many of them have been asked. */
+  private round: readonly Peer[] = [];
+  private asked = 0;
 
   constructor(deps: PeerRulesDependencies) {
     this.deps = deps;
@@ -103,12 +105,22 @@ export class PeerRules {
     }
   }
 
-  /** The witness while it answers, and otherwise all peers round-robin. */
+  /**
+   * The witness while it answers, and otherwise a few random peers round-robin. Each round replaces only one of them, because a new
+   * peer costs a handshake, and all workers ask for as long as the directors are down.
+   */
   private choosePeer(): Peer | undefined {
     const peers = this.deps.peers();
-    if (peers.length === 0) return undefined;
-    this.nextPeer = (this.nextPeer ?? this.deps.runtime.random.int(peers.length)) + 1;
-    return peers.find(({ id }) => id === this.askAgain) ?? peers[this.nextPeer % peers.length];
+    const witness = peers.find(({ id }) => id === this.askAgain);
+    if (witness !== undefined) return witness;
+    if (this.asked >= this.round.length) {
+      const kept = this.round.slice(1).flatMap(({ id }) => peers.find((peer) => peer.id === id) ?? []);
+      const others = peers.filter((peer) => !kept.includes(peer));
+      this.round = [...kept, ...sample(others, ROUND_PEERS - kept.length, this.deps.runtime.random)];
+      this.asked = 0;
+    }
+    this.asked += 1;
+    return this.round[this.asked - 1];
   }
 }
 
@@ -135,6 +147,8 @@ const reportSchema = v.object({ digest: v.string(), ageMs: v.pipe(v.number(), v.
 
 const ASK_INTERVAL_MS = 1_000;
 const ASK_TIMEOUT_MS = 3_000;
+/** A round ends before the pool closes an idle channel. */
+const ROUND_PEERS = 8;
 /** Time to get the newer rules, for a worker that is only changing its director. */
 const GRACE_MS = 3_000;
 /** How long a report counts if no peer repeats it. */

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { AccessControl } from '../../../src/access/index.js';
-import { nodeId, RpcError } from '../../../src/base/index.js';
+import { nodeId, Prng, RpcError } from '../../../src/base/index.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
 import { PeerRules } from '../../../src/worker/peer-rules.js';
 
@@ -14,15 +14,15 @@ function cutOff(reports: Record<string, unknown>, digest: string | null = 'own')
   control.replace({ rules: [], denied: [], digest: digest ?? undefined });
   const counts = { questions: 0, skippedBackoffs: 0 };
   const follower = { isFollowing: false, stateAgeMs: 60_000, skipBackoff: () => (counts.skippedBackoffs += 1) };
-  const hooks = { onQuestion: () => {} };
+  const hooks = { onQuestion: (_peer: string) => {} };
   const rules = new PeerRules({
-    runtime: { clock, random: { int: () => 0 } as never },
+    runtime: { clock, random: new Prng(1) },
     control,
     follower: () => follower,
     channels: {
       ask: async ({ id }) => {
         counts.questions += 1;
-        hooks.onQuestion();
+        hooks.onQuestion(id!);
         return reports[id!] ?? Promise.reject(RpcError.of('CONNECT_FAILED', 'no answer'));
       },
     },
@@ -114,6 +114,22 @@ describe('a worker without a director', () => {
     Object.assign(reports, { a: undefined, b: NEWER });
     await clock.advance(5_000);
     expect(control.expired).to.include('worker b');
+  });
+
+  it('needs few new connections among 200 peers, and still finds the only one with newer rules', async () => {
+    const reports = Object.fromEntries(Array.from({ length: 200 }, (_, at) => [`w${at}`, SAME]));
+    const { clock, control, hooks } = cutOff(reports);
+    const askedMs = new Map<string, number>();
+    let handshakes = 0;
+    hooks.onQuestion = (peer) => {
+      if (clock.nowMs() - (askedMs.get(peer) ?? Number.NEGATIVE_INFINITY) >= 10_000) handshakes += 1;
+      askedMs.set(peer, clock.nowMs());
+    };
+    await clock.advance(160_000);
+    expect(handshakes).to.be.within(20, 28);
+    reports.w7 = NEWER;
+    while (control.expired === undefined) await clock.advance(60_000);
+    expect(control.expired).to.include('worker w7 ');
   });
 
   it('does not end an expiry that has another cause', async () => {
