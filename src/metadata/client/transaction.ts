@@ -121,7 +121,9 @@ function opOf(given: TxnOperation): TxnOp {
 function resultOf(reply: TxnOpReply | TxnReply): TxnOperationResult {
   switch (reply.type) {
     case 'txn':
-      throw RpcError.of('MESSAGE_UNDECODABLE', 'a reply to a nested transaction that the request did not contain');
+      throw RpcError.of('MESSAGE_UNDECODABLE', 'a reply to a nested transaction that the request did not contain', {
+        maybeExecuted: true,
+      });
     case 'put':
       return { type: 'put', previous: entryOf(reply.previous) };
     case 'delete':
