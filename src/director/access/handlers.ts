@@ -12,13 +12,11 @@ import { type Clock, linkSignals, offAbort, onAbort, RpcError, waitAtMost } from
 import { allFingerprints, isListed } from '../../certs/index.js';
 import { type LeaderContact, WatchRounds } from '../../registry/index.js';
 import { type CallContext, CallingPeer, type Implementation, implement } from '../../rpc/index.js';
-import type { TicketKeys } from '../keys/ticket-keys.js';
 import type { AccessRecords } from './records.js';
 import { CHECK_TIMEOUT_MS, Revocations, type RevocationsDependencies } from './revocations.js';
 
 export interface AccessHandlersDependencies extends RevocationsDependencies {
   readonly records: AccessRecords;
-  readonly ticketKeys: Pick<TicketKeys, 'rotate'>;
   readonly contact: Pick<LeaderContact, 'lost' | 'onLost'>;
   readonly clock: Clock;
   /** Aborted when the director stops serving. */

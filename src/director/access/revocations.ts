@@ -1,6 +1,7 @@
 import type { AccessControl, DeniedCertificate } from '../../access/index.js';
 import { type Logger, messageOf } from '../../base/index.js';
 import { allFingerprints, type Fingerprints, isListed } from '../../certs/index.js';
+import type { TicketKeys } from '../keys/ticket-keys.js';
 import type { AccessRecords } from './records.js';
 
 export interface RevocationsDependencies {
@@ -9,6 +10,7 @@ export interface RevocationsDependencies {
   };
   /** Calls `deny`, unless the cluster would lose its majority without the director whose certificate has one of these fingerprints. */
   readonly guardDenial: (revoked: ReadonlySet<string>, timeoutMs: number, deny: () => Promise<void>) => Promise<void>;
+  readonly ticketKeys: Pick<TicketKeys, 'rotate'>;
   readonly logger: Logger;
 }
 
@@ -59,13 +61,15 @@ export class Revocations {
 
   /** After a failure, the next handshake of such a certificate tries again. */
   private async amend(entry: DeniedCertificate, amended: DeniedCertificate): Promise<void> {
-    const { records, guardDenial, logger } = this.deps;
+    const { records, guardDenial, ticketKeys, logger } = this.deps;
     if (this.amending.has(entry)) return;
     this.amending.add(entry);
     try {
       // A change is announced while its log entry is being applied, which is no time to propose another.
       await Promise.resolve();
       await guardDenial(new Set(allFingerprints(amended)), CHECK_TIMEOUT_MS, () => records.amendDenial(entry, amended));
+      // Until now, a node with another certificate of the key has received the ticket keys.
+      if (entry.keyFingerprint === undefined) await ticketKeys.rotate();
     } catch (thrown) {
       const fields = { fingerprint: entry.fingerprint, error: messageOf(thrown) };
       logger.warn(fields, 'a revocation does not cover all certificates of its key yet');

@@ -10,6 +10,7 @@ function director() {
   const control = new AccessControl();
   const entries = new Map<string, DeniedCertificate>();
   const warnings: string[] = [];
+  const counts = { rotations: 0 };
   const apply = () =>
     control.replace({ rules: [], denied: [...new Set([...entries.values()].flatMap(allFingerprints))] });
   function store(entry: DeniedCertificate): void {
@@ -28,12 +29,17 @@ function director() {
     },
     guardDenial: (revoked, _timeoutMs, deny) =>
       revoked.has('needed') ? Promise.reject(new Error('majority')) : deny(),
+    ticketKeys: {
+      rotate: async () => {
+        counts.rotations += 1;
+      },
+    },
     logger: { ...silentLogger, warn: (_fields, message) => warnings.push(String(message)) },
   });
   const see = (fingerprint: string, keyFingerprint: string, ...relatedFingerprints: string[]) =>
     control.seen.add({ fingerprint, keyFingerprint, relatedFingerprints });
   const deny = (fingerprint: string) => store(revocations.entryFor({ fingerprint, note: '' }));
-  return { control, entries, warnings, revocations, store, see, deny };
+  return { control, counts, entries, warnings, revocations, store, see, deny };
 }
 
 describe('an entry of the deny list', () => {
@@ -62,6 +68,16 @@ describe('an entry of the deny list', () => {
     store({ fingerprint: 'old', note: '' });
     await setImmediate();
     expect(control.state?.denied).to.have.members(['old', 'key']);
+  });
+
+  it('replaces the ticket keys when it gets its key, but not for each further certificate', async () => {
+    const { counts, see, deny } = director();
+    deny('old');
+    for (const fingerprint of ['old', 'new']) {
+      see(fingerprint, 'key');
+      await setImmediate();
+      expect(counts.rotations).to.equal(1);
+    }
   });
 
   it('does not spread to another key', async () => {
