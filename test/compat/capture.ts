@@ -34,6 +34,12 @@ const { metadata } = director;
 const admin = await cluster.admin('operator');
 await admin.setAccess('client:shop', ['read:shop/*']);
 await admin.denyCertificate('ab'.repeat(32), 'stolen');
+const revoked = {
+  fingerprint: 'cd'.repeat(32),
+  keyFingerprint: 'ef'.repeat(32),
+  relatedFingerprints: ['01'.repeat(32)],
+};
+await admin.denyCertificate(revoked, 'stolen with its key');
 await admin.setKeyLimit('shop/', { keysMax: 10 });
 await metadata.put('leased', 'until tomorrow', { lease: await metadata.lease(86_400_000) });
 await metadata.put('deleted', 'soon');
