@@ -17,6 +17,7 @@ import { isUnsuccessful, type JobAttempt, type JobError, type JobStatus, originO
  * The handle of a job, in any process. All methods need the permission to call the job's method, and any that its
  * handler has checked. If the handler has looked at its caller, they fail with `FORBIDDEN` for another client, and with
  * `JOB_ID_CONFLICT` for another user. All but `status` and `remove` fail with `JOB_UNKNOWN` if there is no such job.
+ * The handle from a submit belongs to that job alone, while the one from `get` reaches whichever job has the id.
  */
 export interface Job<Out = unknown> {
   /** `service.method`. */
@@ -79,8 +80,8 @@ export class JobHandle<Out> implements Job<Out> {
   readonly id: string;
   readonly #service: JobServiceClient;
   readonly #isDuplicate: boolean | undefined;
-  /** Which submission is a parent's child. `undefined` outside a parent. */
-  #stamp: string | undefined;
+  /** Set by a submit, so that its handle never reaches a later job with the same id. */
+  readonly #stamp: string | undefined;
   /** Set by a submit. The handle from `get` asks with the headers of its handler's call instead. */
   readonly #askedWith: AskedWith | undefined;
 
@@ -151,7 +152,6 @@ export class JobHandle<Out> implements Job<Out> {
 
   async remove(): Promise<void> {
     await this.change('remove');
-    this.#stamp = undefined;
   }
 
   #ref(): StampedRef {

@@ -235,7 +235,7 @@ async function submitJobs(
       transaction,
       requestId: hasIds ? randomInt(2 ** 32) : undefined,
       parent: parentRefOf(parent),
-      withStamps: parent !== undefined,
+      withStamps: true,
       matchBy,
     };
     return await (names.isRenamed ? names.submit(request, send, signal) : send(request));

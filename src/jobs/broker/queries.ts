@@ -87,7 +87,7 @@ export class Queries {
       bytes += (update.output?.length ?? 0) + (update.status?.error === undefined ? STATUS_BYTES : ERROR_BYTES);
       if (bytes > BATCH_BYTES && updates.length > 0) break;
       updates.push(update);
-      if (job.stamp !== undefined) this.onReadByParent(job);
+      if (job.stamp !== undefined) this.onRead(job, peer);
     }
     return updates;
   }
@@ -181,9 +181,12 @@ export class Queries {
     return { at, status, ...(progress && { output: progress.output, seen: progress.seen }) };
   }
 
-  private onReadByParent(ref: StampedRef): void {
+  /** Notes that a parent has received a child's result. A client that has submitted a duplicate of the child is no parent. */
+  private onRead(ref: StampedRef, peer: CallPeer): void {
     const entry = this.table.findStamped(ref);
-    if (entry?.asChild !== undefined) entry.asChild.isResultRead = entry.state === 'succeeded';
+    if (entry?.asChild === undefined) return;
+    if (peer.role === 'worker' || submitterOf(this.claims.recordOf(entry)) === nameOf(peer))
+      entry.asChild.isResultRead = entry.state === 'succeeded';
   }
 
   private summary(

@@ -74,10 +74,9 @@ export class Submissions {
     if (transaction === undefined) this.store(fresh, attempt);
     else if (!isRepeated) await this.commitWith(transaction, fresh, bytes, peer, attempt);
 
-    const others = otherHeadersOf(jobs, existing);
-    if (attempt === undefined) return others === undefined ? areNew : { areNew, otherHeaders: others };
-    await this.continueFamily(attempt, existing, peer);
-    return { areNew, stamps: stampsOf(jobs, sorted), otherHeaders: others };
+    if (attempt !== undefined) await this.continueFamily(attempt, existing, peer);
+    if (!request.withStamps) return areNew;
+    return { areNew, stamps: stampsOf(jobs, sorted), otherHeaders: otherHeadersOf(jobs, existing) };
   }
 
   /** @throws RpcError `JOBS_FULL` if the method is new and the peer has its share of the methods */
@@ -286,10 +285,11 @@ interface NewJob extends JobRef {
   readonly writes: readonly [record: Write, ...input: Write[]];
 }
 
-function stampsOf(jobs: readonly JobSubmission[], { fresh, existing }: SortedJobs): (string | null)[] {
+/** A job that was removed since an earlier copy of the request gets an empty stamp, which matches no job. */
+function stampsOf(jobs: readonly JobSubmission[], { fresh, existing }: SortedJobs): string[] {
   const stamps = new Map(fresh.map(({ id, record }) => [id, stampOf(record)]));
   for (const { job } of existing) stamps.set(job.id, stampOf(job));
-  return jobs.map(({ id }) => stamps.get(id) ?? null);
+  return jobs.map(({ id }) => stamps.get(id) ?? '');
 }
 
 function otherHeadersOf(

@@ -88,18 +88,18 @@ export interface SubmitRequest extends RequestCopy {
   /** An encoded request with a transaction of the key-value store. */
   readonly transaction?: Uint8Array | undefined;
   readonly parent?: ParentRef | undefined;
-  /** Whether the submit has the option `parent`. A leader rejects a request without this field, whose client cannot read stamps. */
+  /** Whether the reply may be an object. A leader rejects a request without this field, whose client cannot read stamps. */
   readonly withStamps: boolean;
   /** See `SubmitOptions`. */
   readonly matchBy?: 'input' | 'id' | undefined;
 }
 
-/** Says whether each job is new. A parent also gets stamps. A leader may report a child's conflict as `null`. */
+/** Says whether each job is new. A leader may send stamps only to a parent, and report a child's conflict as `null`. */
 export type SubmitReply =
   | readonly boolean[]
   | {
       readonly areNew: readonly boolean[];
-      readonly stamps?: readonly (string | null)[];
+      readonly stamps: readonly (string | null)[];
       /** For each duplicate that differs from its job in headers, what its requests have to send as `askedWith`. */
       readonly otherHeaders?: readonly (AskedWith | null)[] | undefined;
     };

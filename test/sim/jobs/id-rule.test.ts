@@ -1,6 +1,8 @@
 import { expect } from 'chai';
 import { RpcError } from '../../../src/index.js';
+import { directorsOf } from '../../../src/jobs/directors.js';
 import { type JobCaller, jobs, type SubmitOptions } from '../../../src/jobs/index.js';
+import { toBytes } from '../../../src/jobs/protocol/messages.js';
 import { rejects } from '../../support/rejects.js';
 import { jobCluster, Work } from './job-cluster.js';
 
@@ -89,10 +91,36 @@ describe('a submit that its client repeats', () => {
       await run(work.once.get((await run(once(input, { id, transaction: put('paid') }))).id).result());
       kill(leader()!);
       await advance(5_000);
-      expect(await run(client.unary(...copies[0]!))).to.deep.equal([id !== undefined]);
+      expect(await run(client.unary(...copies[0]!))).to.deep.include({ areNew: [id !== undefined] });
       expect([runs.length, (await run(client.metadata.get('order')))?.version]).to.deep.equal([1, 1]);
     });
   }
+});
+
+describe('the handle from a submit', () => {
+  for (const how of ['its own removal', 'another removal', 'expiry']) {
+    it(`does not reach the next job with its id after ${how}`, async () => {
+      const { cluster, work, run, start, advance } = await jobCluster();
+      start();
+      await run(work.safe.configure({ keepMs: '30s' }));
+      const own = await run(work.safe({}, { id: 'x' }));
+      if (how === 'expiry') await advance(35_000);
+      else await run((how === 'its own removal' ? own : work.safe.get('x')).remove());
+      await run(jobs(cluster.client('bob')).service(Work).safe({ ms: 1 }, { id: 'x' }));
+      await rejects(run(own.result()), /has no job "x"/);
+      await run(own.remove());
+      expect(await run(work.safe.get('x').result())).to.be.a('string');
+    });
+  }
+});
+
+describe('a client that asks for no stamps', () => {
+  it('gets an array, also for a duplicate with other headers', async () => {
+    const { client, work, run } = await jobCluster();
+    await run(work.safe({}, { id: 'x' }));
+    const request = { method: 'work.safe', jobs: [{ id: 'x', input: toBytes({}, 'input') }], withStamps: false };
+    expect(await run(directorsOf(client).submit(request, { headers: { locale: 'de' } }))).to.deep.equal([false]);
+  });
 });
 
 describe('a reply that has no stamp for a child', () => {
