@@ -106,3 +106,13 @@ export function lineageOf(job: JobEntry): Set<JobEntry> {
 export function isNeeded({ asChild }: JobEntry): boolean {
   return asChild !== undefined && asChild.openParents > 0;
 }
+
+/** Whether an ancestor of the job can still run or be retried. */
+export function isInOpenFamily(job: JobEntry): boolean {
+  return job.asChild !== undefined && [...lineageOf(job)].some(isNeeded);
+}
+
+/** When the job's family lost an ancestor that had not succeeded. */
+export function abandonedAtMsOf({ asChild }: JobEntry): number | undefined {
+  return asChild?.parent?.root.abandonedAtMs;
+}

@@ -1,6 +1,6 @@
 import { CallingPeer } from '../../rpc/index.js';
 import { identityOf } from '../protocol/messages.js';
-import { isNeeded } from './child-index.js';
+import { abandonedAtMsOf, isInOpenFamily, isNeeded } from './child-index.js';
 import type { BrokerDependencies } from './dependencies.js';
 import type { JobGuard } from './job-guard.js';
 import type { JobEntry, JobQueue } from './job-queue.js';
@@ -31,19 +31,23 @@ export class Expiry {
     if (expired === undefined) return false;
     const { job, position } = expired;
     if (!this.appliesTo(job, retention.rules[position] as RetentionRule)) retention.move(job, position + 1);
-    else if (isNeeded(job) && !this.givesWay(job)) job.queue.keepForParents(job);
-    else if (this.isNewlyAbandoned(job)) retention.move(job, position, job.asChild?.parent?.abandonedAtMs);
+    else if (this.isKept(job)) job.queue.keepForParents(job);
+    else if (this.isNewlyAbandoned(job)) retention.move(job, position, abandonedAtMsOf(job));
     else this.table.remove(job, false);
     return true;
   }
 
+  /** A succeeded parent may be replaced or computed again for an ancestor, and must then find the children that are not idempotent. */
+  private isKept(job: JobEntry): boolean {
+    return isNeeded(job) ? !this.givesWay(job) : isInOpenFamily(job) && !isSafeToRepeat(this.table.read(job));
+  }
+
   /**
    * Suppose that an order has charged a card and failed, and is removed and corrected much later. If the charge expired with the
-   * removal, it would run again. So the retention of a child that is not idempotent begins anew when such a parent is deleted.
+   * removal, it would run again. So the retention of a job that is not idempotent begins anew when such an ancestor is deleted.
    */
   private isNewlyAbandoned(job: JobEntry): boolean {
-    const abandonedAtMs = job.asChild?.parent?.abandonedAtMs ?? 0;
-    return abandonedAtMs > (job.time?.deadlineMs ?? 0) && !isSafeToRepeat(this.table.read(job));
+    return (abandonedAtMsOf(job) ?? 0) > (job.time?.deadlineMs ?? 0) && !isSafeToRepeat(this.table.read(job));
   }
 
   /**

@@ -23,7 +23,7 @@ export class ParentLinks<Job extends Relative<Job>> {
   isOpen: boolean;
   /** Whether the job was deleted on a client's request, and has not just expired. */
   wasRemoved = false;
-  /** When the job was deleted, if it had not succeeded. */
+  /** When the job was deleted while it or an ancestor had not succeeded, or when such an ancestor was. */
   abandonedAtMs: number | undefined;
 
   constructor({ method, id, sequence, submittedAtMs }: Submission, job?: Job, protection?: Protection) {

@@ -1,7 +1,7 @@
 import { type Clock, Tally } from '../../base/index.js';
 import { fromBytes, type JobRef, type StampedRef, type Submitter, toBytes } from '../protocol/messages.js';
 import { hasEnded, type JobSettings } from '../protocol/status.js';
-import { ChildIndex } from './child-index.js';
+import { abandonedAtMsOf, ChildIndex, isInOpenFamily, isNeeded } from './child-index.js';
 import { FamilyStore } from './family-store.js';
 import { digestOf } from './input-digest.js';
 import { DEFAULT_SETTINGS, JobEntry, JobQueue } from './job-queue.js';
@@ -186,8 +186,12 @@ export class JobTable {
   /** Deletes a job that has ended. @param isRequested whether a client has removed it or its ancestor */
   remove(entry: JobEntry, isRequested: boolean): void {
     const { asParent } = entry;
-    if (asParent !== undefined) asParent.wasRemoved = isRequested;
-    if (asParent?.isOpen === true) asParent.abandonedAtMs = Math.floor(this.clock.wallMs());
+    if (asParent !== undefined) {
+      const isAbandoned = asParent.isOpen || isInOpenFamily(entry);
+      asParent.wasRemoved = isRequested;
+      asParent.abandonedAtMs = isAbandoned ? Math.floor(this.clock.wallMs()) : abandonedAtMsOf(entry);
+      this.release(entry);
+    }
     const record = this.read(entry);
     if (isRequested) this.copies.onRemoved(entry, record.requestId);
     this.journal.set(
@@ -246,9 +250,15 @@ export class JobTable {
     this.touched.add(entry.queue);
   }
 
-  private release(child: JobEntry): void {
-    child.queue.release(child);
-    this.touched.add(child.queue);
+  /** Lets a job and its descendants expire, unless they are still needed. */
+  private release(job: JobEntry): void {
+    // Grows during the loop.
+    const family = new Set([job]);
+    for (const member of family) {
+      if (!isNeeded(member)) member.queue.release(member);
+      this.touched.add(member.queue);
+      for (const child of member.asParent?.children ?? []) family.add(child);
+    }
   }
 
   private async loadSettings(): Promise<void> {

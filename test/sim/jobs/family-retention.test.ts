@@ -37,6 +37,35 @@ describe('the retention of children', () => {
     expect((await run(books.print.list())).map(({ id }) => id)).to.deep.equal(['a/1']);
   });
 
+  for (const removed of ['a', 'a/0']) {
+    it(`covers a grandchild that is not idempotent, and begins anew with the removal of ${removed}`, async () => {
+      const { books, build, run, advance, failing, started, changeLeader } = await bookCluster(3);
+      const parts = [{ method: 'print' }, { method: 'print' }, { method: 'render' }] as const;
+      const kept = async () =>
+        [...(await run(books.print.list())), ...(await run(books.render.list()))].map(({ id }) => id);
+      for (const method of [books.render, books.print]) await run(method.configure({ keepMs: '30s' }));
+      failing.add('a');
+      await build('a', { parts: [{ parts }] });
+      await advance(31_000);
+      expect(await kept()).to.deep.equal(['a/0/0', 'a/0/1', 'a/0']);
+      await run(books[removed === 'a' ? 'build' : 'render'].get(removed).remove());
+      await advance(1_000);
+      if (removed === 'a') await changeLeader();
+      await build('b', { parts: [{ id: 'a/0', parts: parts.slice(0, 1) }] });
+      expect(started.slice(5)).to.deep.equal(['b', 'a/0']);
+      await advance(31_000);
+      expect(await kept()).to.deep.equal([]);
+    });
+  }
+
+  it('ends for a grandchild when its root succeeds', async () => {
+    const { books, build, run, advance } = await bookCluster();
+    await run(books.print.configure({ keepMs: '30s' }));
+    await build('a', { ms: 40_000, parts: [{ parts: [{ method: 'print' }] }] });
+    await advance(1_000);
+    expect(await run(books.print.list())).to.deep.equal([]);
+  });
+
   it('does not give a new parent the expired result of an idempotent child', async () => {
     const { books, build, run, advance, failing, started } = await bookCluster();
     const text = 'rates'.repeat(200);
