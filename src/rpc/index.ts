@@ -86,6 +86,7 @@ export {
   remainingMs,
   revocationOf,
   throwIfRevoked,
+  unobservedKey,
 } from './server/call-context.js';
 export { declaredError } from './server/declared-error.js';
 export { asRejection, isHandlerFailure, withPublicDetail } from './server/handler-error.js';

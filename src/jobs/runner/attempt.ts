@@ -136,8 +136,9 @@ export class Attempt {
   private onRead(name: string, onCheck: () => void): void {
     const sent = Object.keys(this.order.headers ?? {}).filter(mayNameCaller);
     const isOwn = name === IDENTITY || sent.some((each) => name === each || name === ALL_HEADERS);
-    this.reads = withReads(this.reads, isOwn ? [IDENTITY, name] : [name]);
-    if (isOwn) onCheck();
+    const before = this.reads;
+    this.reads = withReads(before, isOwn ? [IDENTITY, name] : [name]);
+    if (isOwn && this.reads !== before) onCheck();
   }
 
   private abandon(reason: RpcError, graceMs: number): void {

@@ -1,4 +1,5 @@
 import type { RpcError } from '../../base/index.js';
+import { USER_HEADER } from '../headers.js';
 import { type CallerFacts, type OnRead, observedCaller } from './observed-caller.js';
 
 /** What the attempt of a durable job shares with the batcher or the pool that runs its handler. */
@@ -13,6 +14,8 @@ export class JobCall {
   readonly caller: CallerFacts;
   /** @internal */
   readonly onRead: OnRead;
+  /** Set if the next read of the context's fairness key only passes that key on. @internal */
+  isKeyPassedOn = false;
   /** Whether it waits for children. */
   isParent = false;
   /** Set while it waits for a batch or shares one, and stays set if that batch fails as a whole. */
@@ -38,6 +41,12 @@ export class JobCall {
     this.onRead = onRead;
     this.isChild = isChild;
     this.batchSizeMax = batchSizeMax;
+  }
+
+  /** A gateway derives the fairness key from its user, so a read of the key counts as one of the user. @internal */
+  onKeyRead(): void {
+    if (!this.isKeyPassedOn) this.onRead(USER_HEADER);
+    this.isKeyPassedOn = false;
   }
 
   /** It enters a queue. An interceptor may call the handler twice, so only the first time counts. */

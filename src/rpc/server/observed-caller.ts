@@ -1,5 +1,4 @@
 /** A job's result is stored, and others may ask for it. So the context of a job reports what its handler learns about the caller. */
-import { USER_HEADER } from '../headers.js';
 import type { CallContext } from '../service.js';
 
 export type CallerFacts = Pick<CallContext, 'peer' | 'headers'>;
@@ -12,7 +11,7 @@ export const IDENTITY = ':identity';
 /** The list of the headers. */
 export const ALL_HEADERS = ':headers';
 
-/** Returns views of a peer and its headers that report the first read of each name. */
+/** Returns views of a peer and its headers that report the first read of each name. Both objects must belong to this call alone. */
 export function observedCaller({ peer, headers }: CallerFacts, onRead: OnRead): CallerFacts {
   let reported: Set<string> | undefined;
   const report = (name: string | symbol): void => {
@@ -26,7 +25,7 @@ export function observedCaller({ peer, headers }: CallerFacts, onRead: OnRead): 
       report(name);
       return read(target, name);
     };
-  return {
+  const views: CallerFacts = {
     peer: new Proxy(peer, {
       get(target, name) {
         if (name === UNOBSERVED) return target;
@@ -46,6 +45,10 @@ export function observedCaller({ peer, headers }: CallerFacts, onRead: OnRead): 
       },
     }),
   };
+  // `util.inspect` bypasses the traps of a proxy.
+  Object.defineProperty(peer, INSPECT, { value: () => ({ ...views.peer }) });
+  Object.defineProperty(headers, INSPECT, { value: () => ({ ...views.headers }) });
+  return views;
 }
 
 /** The peer or the headers of a context, for Flotilla's own reads, which do not influence the result. */
@@ -53,13 +56,15 @@ export function unobserved<Part extends CallerFacts[keyof CallerFacts]>(part: Pa
   return (part as { readonly [UNOBSERVED]?: Part })[UNOBSERVED] ?? part;
 }
 
-/** False for the headers that differ between two submits of the same caller: Flotilla's own, and those of tracing systems. */
+/** False for the headers that differ between two submits of the same caller: those that route a call, and those of tracing systems. */
 export function mayNameCaller(header: string): boolean {
-  return header === USER_HEADER || !PER_REQUEST.test(header);
+  return !OWN.test(header) && !TRACING.test(header);
 }
 
-const PER_REQUEST =
-  /^(flotilla-.*|traceparent|tracestate|b3|x-b3-.*|x-datadog-.*|sentry-trace|x-cloud-trace-context|(.*-)?(trace|span|request|correlation)-?id)$/i;
+const OWN = /^flotilla-(job|chain|fairness-key|slot|queue-budget|resume)$/;
+const TRACING =
+  /^(traceparent|tracestate|b3|x-b3-.*|x-datadog-.*|sentry-trace|x-cloud-trace-context|(.*-)?(trace|span|request|correlation)-?id)$/i;
 
+const INSPECT = Symbol.for('nodejs.util.inspect.custom');
 /** A registered symbol, because a server and its interceptors may come from different copies of the package. */
 const UNOBSERVED = Symbol.for('flotilla-rpc.unobserved');

@@ -9,6 +9,7 @@ import {
   type MethodRef,
   type PropagatingContext,
   unobserved,
+  unobservedKey,
 } from '../../rpc/index.js';
 import { ByReference } from './references.js';
 
@@ -23,7 +24,7 @@ export interface ContextFacts
 
 /** Returns {@link ContextFacts} as JSON, which is cheaper to send, and which most handlers never parse. */
 export function contextFacts(context: CallContext & PropagatingContext): string {
-  const { method, remote, protocol, earlyData, fairnessKey, propagateHeaders } = context;
+  const { method, remote, protocol, earlyData, propagateHeaders } = context;
   const headers = unobserved(context.headers);
   const { id, role, organizations = [], notAfterMs, fingerprint } = unobserved(context.peer);
   const peer = { id, role, organizations, notAfterMs, fingerprint };
@@ -34,7 +35,7 @@ export function contextFacts(context: CallContext & PropagatingContext): string 
     remote,
     protocol,
     earlyData,
-    fairnessKey,
+    fairnessKey: unobservedKey(context),
     propagateHeaders,
     peer,
     isJob,

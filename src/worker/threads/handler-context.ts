@@ -101,6 +101,7 @@ class LazyMembers implements ProxyHandler<CallContext> {
         );
     }
     this.facts ??= JSON.parse(this.json) as ContextFacts;
+    if (name === 'fairnessKey' && this.facts.isJob && this.facts.fairnessKey !== undefined) this.job()?.onKeyRead();
     if (name !== 'peer' && name !== 'headers') return this.facts[name as keyof ContextFacts];
     return this.callerOf(this.facts)[name];
   }
@@ -108,11 +109,13 @@ class LazyMembers implements ProxyHandler<CallContext> {
   private callerOf({ peer, headers, isJob }: ContextFacts): CallerFacts {
     const may = (permission: string) => this.fetch<CallPeer>('peer').may(permission);
     const demand = (permission: string) => this.fetch<CallPeer>('peer').demand(permission);
-    const caller = { peer: { may, demand, ...peer }, headers };
+    const caller = { peer: { may, demand, ...peer }, headers: { ...headers } };
     if (!isJob) return caller;
-    return observedCaller(caller, (name) => {
-      if (!this.channel.isClosed) this.fetch<JobCall>('job').onRead(name);
-    });
+    return observedCaller(caller, (name) => this.job()?.onRead(name));
+  }
+
+  private job(): JobCall | undefined {
+    return this.channel.isClosed ? undefined : this.fetch<JobCall>('job');
   }
 
   private fetch<Part>(part: ContextPart): Part {

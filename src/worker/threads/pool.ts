@@ -18,6 +18,7 @@ import {
   revocationOf,
   shedError,
   unobserved,
+  unobservedKey,
   unreadyError,
 } from '../../rpc/index.js';
 import type { UnreadyCauses } from '../readiness/causes.js';
@@ -115,7 +116,7 @@ export class Pool implements RunnerHost, CallPool {
 
   private startOrQueue(call: PooledCall): void {
     const { method, context, startedAtMs } = call;
-    const group = this.groups.of(method, unobserved(context.peer).fingerprint, context.fairnessKey ?? '');
+    const group = this.groups.of(method, unobserved(context.peer).fingerprint, unobservedKey(context) ?? '');
     call.group = group;
     if (this.assign(call)) {
       call.dequeuedMs = startedAtMs;

@@ -1,3 +1,4 @@
+import { inspect } from 'node:util';
 import { userOf } from '../../../src/http/index.js';
 import { type CallContext, defineService, implement, unary } from '../../../src/index.js';
 import { jobOf } from '../../../src/jobs/index.js';
@@ -11,6 +12,11 @@ export const READS: Record<string, (context: CallContext) => unknown> = {
   'a copy of the peer': ({ peer }) => ({ ...peer }).fingerprint,
   'the user': (context) => userOf(context),
   'a copied context': (context) => userOf({ ...context }),
+  'the fairness key': ({ fairnessKey }) => fairnessKey,
+  'the fairness key of a copy': (context) => ({ ...context }).fairnessKey,
+  'the inspected peer': ({ peer }) => inspect(peer),
+  'the inspected headers': ({ headers }) => inspect(headers),
+  'them as JSON': ({ peer, headers }) => JSON.stringify({ peer, headers }),
   'all headers': ({ headers }) => headers,
   'a nested call': ({ client }) => client.service(Mirror).echo(),
   'a nested call with its headers': ({ client, headers }) => client.service(Mirror).echo(undefined, { headers }),
@@ -22,7 +28,6 @@ export const OTHER_USES: Record<string, (context: CallContext) => unknown> = {
   'its job': (context) => jobOf(context)?.id,
   'a permission': ({ peer }) => peer.may('call:mirror.look'),
   'a request id': ({ headers }) => headers['x-request-id'],
-  'a copy of its context': (context) => ({ ...context }).method,
   'the key-value store': async ({ client }) => (await client.metadata.get('rates')) === undefined,
 };
 

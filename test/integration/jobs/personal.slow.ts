@@ -20,7 +20,10 @@ const desks = implementActor(Desk, {
 const audit: ServerInterceptor = (next) => (input, context) =>
   input === 'audited' ? context.peer.id : next(input, { ...context });
 
-const as = (user: string) => ({ headers: { [USER_HEADER]: user, 'x-request-id': `request of ${user}` } });
+const as = (user: string) => ({
+  fairnessKey: user,
+  headers: { [USER_HEADER]: user, 'x-request-id': `request of ${user}` },
+});
 
 describe("a job's handler", () => {
   for (const [where, service] of [

@@ -12,6 +12,7 @@ describe('an observed caller', () => {
     ['a test with hasOwn', ({ headers }) => Object.hasOwn(headers, 'tenant'), ['tenant']],
     ['a copy of the headers', ({ headers }) => ({ ...headers }), [ALL_HEADERS, 'tenant']],
     ["the gateway's user", ({ headers }) => headers['flotilla-user'], ['flotilla-user']],
+    ["a program's header that looks like Flotilla's", ({ headers }) => headers['flotilla-tenant'], ['flotilla-tenant']],
     ['no other header of Flotilla', ({ headers }) => headers['flotilla-job'], []],
     [
       'no tracing header',
