@@ -4,7 +4,7 @@ import type { ChangeRequest } from '../protocol/messages.js';
 import { hasEnded, isUnsuccessful } from '../protocol/status.js';
 import type { Claims } from './claims.js';
 import type { Families } from './families.js';
-import { checkUser, restartedBy } from './job-access.js';
+import { checkCaller, restartedBy } from './job-access.js';
 import type { JobGuard } from './job-guard.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobQuota } from './job-quota.js';
@@ -37,7 +37,7 @@ export class Changes {
     const record = this.claims.recordOf(entry);
     const missing = this.guard.missingToChange(entry, record, peer);
     if (missing !== undefined) peer.demand(missing);
-    checkUser(request, { ...record, reads: entry.queue.permissions.readsOf(record, entry.state) });
+    checkCaller(request, { ...record, reads: entry.queue.permissions.readsOf(record, entry.state) }, peer);
     if (action !== 'remove' || table.children.has(entry)) this.quota.checkWrite();
 
     if (action !== 'retry' && !hasEnded(entry.state)) this.claims.cancel(entry, 'the job was cancelled');

@@ -5,8 +5,15 @@
  */
 import { isPublicReason, loggedFailureOf, RpcError, Tally } from '../../base/index.js';
 import { type CallPeer, type Headers, mayNameCaller, USER_HEADER } from '../../rpc/index.js';
-import { type CallerReads, includesHeader, isPersonal, withReads } from '../protocol/caller-reads.js';
-import { type AskedWith, type JobRef, type StampedRef, toSubmitter } from '../protocol/messages.js';
+import {
+  type CallerReads,
+  DENIAL,
+  includesHeader,
+  isPersonal,
+  wasDenied,
+  withReads,
+} from '../protocol/caller-reads.js';
+import { type AskedWith, idConflict, type JobRef, type StampedRef, toSubmitter } from '../protocol/messages.js';
 import { ADMINISTER, UNLISTED_PERMISSIONS } from '../protocol/permissions.js';
 import { type JobAttempt, type JobError, type JobState, type JobStatus, withoutInput } from '../protocol/status.js';
 import { type JobRecord, nameOf, submitterOf } from './record.js';
@@ -59,8 +66,11 @@ export function isForOtherUser(
   });
 }
 
-/** @throws RpcError `JOB_ID_CONFLICT` if the job depends on a header in which the request's user differs */
-export function checkUser(ref: StampedRef, record: Pick<JobRecord, 'headers' | 'reads'>): void {
+/** @throws RpcError `JOB_ID_CONFLICT` if the job's result is not the one that the request's caller would get */
+export function checkCaller(ref: StampedRef, record: JobRecord, peer: CallPeer): void {
+  // Only the handle from a submit has a stamp. A client that asks for the job by its id wants the submitter's result.
+  if (ref.stamp !== undefined && wasDenied(record.reads) && !hasAskedFor(record, peer))
+    throw idConflict(ref, 'another caller, on whom its result depends');
   if (!isForOtherUser(record, ref.askedWith)) return;
   const problem = `the job ${JSON.stringify(ref.id)} of ${ref.method} has other values in headers that its handler reads`;
   throw RpcError.of('JOB_ID_CONFLICT', `${problem}: put the user or tenant into the id`, { details: { id: ref.id } });
@@ -68,7 +78,8 @@ export function checkUser(ref: StampedRef, record: Pick<JobRecord, 'headers' | '
 
 /** Whether a job is known to depend on a caller other than that of a submit with its id. */
 export function isForAnother(record: JobRecord, peer: CallPeer, askedWith: AskedWith | undefined): boolean {
-  return (isPersonal(record.reads) && !hasAskedFor(record, peer)) || isForOtherUser(record, askedWith);
+  const dependsOnClient = isPersonal(record.reads) || wasDenied(record.reads);
+  return (dependsOnClient && !hasAskedFor(record, peer)) || isForOtherUser(record, askedWith);
 }
 
 /** The changes that start an ended job again. Another client's request must not borrow the submitter's permissions. */
@@ -124,7 +135,11 @@ export class UsualPermissions {
   private reads: CallerReads;
 
   noteReads({ reads }: JobRecord): void {
-    this.reads = withReads(this.reads, reads);
+    // A denial concerns only the submitter of its own job.
+    this.reads = withReads(
+      this.reads,
+      reads?.filter((name) => name !== DENIAL),
+    );
   }
 
   /** What the handler has read about the job's caller, or may still read. */

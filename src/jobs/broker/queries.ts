@@ -17,11 +17,11 @@ import {
 import { ADMINISTER } from '../protocol/permissions.js';
 import { hasEnded, type JobQueueStatus, type JobStatus } from '../protocol/status.js';
 import type { Claims } from './claims.js';
-import { attemptsFor, checkUser, isForOtherUser, mayInvestigate, statusFor, summaryFor } from './job-access.js';
+import { attemptsFor, checkCaller, isForOtherUser, mayInvestigate, statusFor, summaryFor } from './job-access.js';
 import type { JobGuard } from './job-guard.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobTable } from './job-table.js';
-import { nameOf, submitterOf } from './record.js';
+import { type JobRecord, nameOf, submitterOf } from './record.js';
 
 /** Answers the requests that change nothing. What it returns may not be committed yet. */
 export class Queries {
@@ -117,7 +117,7 @@ export class Queries {
     const record = this.claims.recordOf(parent);
     const missing = this.guard.missingToRead(parent, record, peer);
     if (missing !== undefined) peer.demand(missing);
-    checkUser(request, record);
+    checkCaller(request, record, peer);
     const matches = (entry: JobEntry): boolean =>
       (after === undefined || compare(entry, after) > 0) && (state === undefined || entry.state === state);
     return this.page({ jobs: parent.asParent?.children, matches, limit, askedWith }, peer, signal);
@@ -173,9 +173,9 @@ export class Queries {
     const record = this.claims.recordOf(entry);
     const lacks = this.guard.missingToRead(entry, record, peer);
     if (lacks !== undefined) return { at, lacks };
-    checkUser(ref, record);
+    checkCaller(ref, record, peer);
     if (isBrief && entry.state === 'succeeded') return { at, output: this.table.messageOf(entry, record) };
-    const status = statusFor(peer, entry, record);
+    const status = this.shown(statusFor(peer, entry, record), entry, record, peer);
     if (entry.state === 'succeeded') return { at, status, output: this.table.messageOf(entry, record) };
     const progress = this.claims.running.get(entry)?.progress;
     return { at, status, ...(progress && { output: progress.output, seen: progress.seen }) };
@@ -197,11 +197,18 @@ export class Queries {
   ): JobStatus {
     const record = this.claims.recordOf(entry);
     if (isForOtherUser(record, askedWith))
-      return summaryFor(peer, entry, { ...record, error: undefined }, undefined, false);
+      return withoutUser(summaryFor(peer, entry, { ...record, error: undefined }, undefined, false));
     // A parent's children may have methods that the peer cannot call.
     const call = `call:${entry.method}`;
     const missing = peer.may(call) ? this.guard.missingToRead(entry, record, peer) : call;
-    return summaryFor(peer, entry, record, missing, quotesOwnInput && submitterOf(record) === nameOf(peer));
+    const status = summaryFor(peer, entry, record, missing, quotesOwnInput && submitterOf(record) === nameOf(peer));
+    return this.shown(status, entry, record, peer);
+  }
+
+  /** Only those who may change a job see its user, because that rule also protects a job whose handler has not run yet. */
+  private shown(status: JobStatus, entry: JobEntry, record: JobRecord, peer: CallPeer): JobStatus {
+    const isOpen = status.user === undefined || this.guard.missingToChange(entry, record, peer) === undefined;
+    return isOpen ? status : withoutUser(status);
   }
 }
 
@@ -210,6 +217,12 @@ interface Scan {
   readonly matches: (entry: JobEntry) => boolean;
   readonly limit: number | undefined;
   readonly askedWith: AskedWith | undefined;
+}
+
+/** By default, a gateway's user is also the fairness key. */
+function withoutUser(status: JobStatus): JobStatus {
+  const { user, fairnessKey } = status;
+  return { ...status, user: undefined, fairnessKey: fairnessKey === user ? undefined : fairnessKey };
 }
 
 /** The order of lists. */

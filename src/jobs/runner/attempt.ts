@@ -23,7 +23,7 @@ import {
   redirectTarget,
   unreadyReasonOf,
 } from '../../rpc/index.js';
-import { type CallerReads, withReads } from '../protocol/caller-reads.js';
+import { type CallerReads, DENIAL, withReads } from '../protocol/caller-reads.js';
 import { formatJobHeader, JOB_HEADER } from '../protocol/job-header.js';
 import {
   ATTEMPTS_DEFAULT,
@@ -103,7 +103,8 @@ export class Attempt {
       const fields = { method, job, attempt, error: cause ?? message, ...loggedFailureOf(report.error) };
       this.deps.logger.warn(fields, 'an attempt of a job failed');
     }
-    return (this.peer?.granted ?? this.reads) === undefined ? report : { ...report, ...this.check() };
+    const check = this.check();
+    return (check.permissions ?? check.reads) === undefined ? report : { ...report, ...check };
   }
 
   /** Aborts the handler's signal. The attempt ends when the handler does, or is abandoned after `graceMs`. */
@@ -129,7 +130,8 @@ export class Attempt {
 
   /** What protects the job so far. Each output is reported together with it. */
   private check(): ReportBase {
-    return { token: this.order.token, permissions: this.peer?.granted, reads: this.reads };
+    const reads = this.peer?.wasDenied === true ? withReads(this.reads, [DENIAL]) : this.reads;
+    return { token: this.order.token, permissions: this.peer?.granted, reads };
   }
 
   /** An absent header tells the handler nothing about this caller, but the result may be wrong for one who sends it. */

@@ -7,6 +7,7 @@ export class JobPeer extends CallingPeer {
   readonly #restarter: CallingPeer | undefined;
   readonly #onGrant: () => void;
   #granted: readonly string[] | undefined;
+  #wasDenied = false;
 
   /**
    * @param restarter another client that has retried the job. A permission is only granted if it has it too.
@@ -23,8 +24,16 @@ export class JobPeer extends CallingPeer {
     return this.#granted;
   }
 
+  /** Whether a permission was checked and not granted. */
+  get wasDenied(): boolean {
+    return this.#wasDenied;
+  }
+
   override may(permission: string): boolean {
-    if (!super.may(permission) || this.#restarter?.may(permission) === false) return false;
+    if (!super.may(permission) || this.#restarter?.may(permission) === false) {
+      this.#wasDenied = true;
+      return false;
+    }
     if (this.#granted?.includes(permission) || this.#granted?.includes(UNLISTED_PERMISSIONS)) return true;
     this.#granted = withPermissions(this.#granted, [permission]);
     this.#onGrant();

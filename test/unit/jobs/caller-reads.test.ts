@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { isForOtherUser, otherHeaders } from '../../../src/jobs/broker/job-access.js';
-import { withReads } from '../../../src/jobs/protocol/caller-reads.js';
+import { DENIAL, withReads } from '../../../src/jobs/protocol/caller-reads.js';
 import { ALL_HEADERS, type CallerFacts, IDENTITY, observedCaller, unobserved } from '../../../src/rpc/index.js';
 
 describe('an observed caller', () => {
@@ -37,6 +37,7 @@ describe('the reads of a job', () => {
     const many = Array.from({ length: 17 }, (_, at) => `h${at}`);
     expect(withReads(['a'], ['b', 'a'])).to.deep.equal(['a', 'b']);
     expect(withReads(undefined, many)).to.deep.equal([ALL_HEADERS]);
+    expect(withReads([DENIAL], many)).to.deep.equal([DENIAL, ALL_HEADERS]);
     expect(withReads([IDENTITY], ['h'.repeat(200)])).to.deep.equal([IDENTITY, ALL_HEADERS]);
   });
 
