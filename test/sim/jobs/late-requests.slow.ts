@@ -85,10 +85,14 @@ for (const [delay, hold] of Object.entries(DELAYS)) {
       const setup = await watching('follower');
       const { work, direct, run, advance } = setup;
       const operator = direct();
-      const job = await run(work.once({}, { id: 'again' }));
+      await run(work.once({}, { id: 'again' }));
       hold(setup, true);
       // The submit makes the client look for another director.
-      const requests = Promise.all([work.safe({}), job.remove(), work.once.configure({ paused: true })]);
+      const requests = Promise.all([
+        work.safe({}),
+        work.once.get('again').remove(),
+        work.once.configure({ paused: true }),
+      ]);
       const later = requests.then(() =>
         Promise.all([operator.once({}, { id: 'again' }), operator.once.configure({ paused: false })]),
       );
@@ -96,7 +100,7 @@ for (const [delay, hold] of Object.entries(DELAYS)) {
       hold(setup, false);
       await run(later);
       await advance(4_000);
-      expect(await run(job.status())).to.include({ state: 'waiting' });
+      expect(await run(work.once.get('again').status())).to.include({ state: 'waiting' });
       expect(await run(operator.once.configure({}))).to.include({ paused: false });
     });
   });
