@@ -298,7 +298,9 @@ function checkQueueWrites(command: KvCommand, user: MetadataUser, owner: LeaseOw
   if (!isWithin(OWN_PREFIX, range) || !QUEUE_PREFIXES.some((prefix) => touches(prefix, range))) return;
   // The ids of owned leases have 53 bits. Others, such as those of etcd clients, have no owner.
   const lease = Number.parseInt(/\/(1[0-9a-f]{13})$/.exec(range.from)?.[1] ?? '0', 16);
-  if (!isSingleKey(range) || !mayUseLease(lease, owner)) user.demand('administer');
+  if ((isSingleKey(range) && mayUseLease(lease, owner)) || user.may('administer')) return;
+  const message = `${user.role} ${user.id} cannot change the keys with which other identities hold or await a lock or an election; only an administrator can`;
+  throw RpcError.of('FORBIDDEN', message, { details: { right: 'administer' } });
 }
 
 /** The state machine accepts larger transactions, which the operator may allow for etcd clients. @throws RpcError `KV_TOO_LARGE` */

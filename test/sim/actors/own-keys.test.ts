@@ -73,6 +73,9 @@ describe('Flotilla’s own keys', () => {
       () => metadata.txn({ if: [{ key: STATE, exists: true }], do: [] }),
       () => metadata.txn({ if: [], do: [], else: [{ get: STATE }] }),
       () => submit({}, { transaction: { do: [{ delete: STATE }] } }),
+    ];
+    for (const request of requests) await rejects(cluster.run(request()), /has no right/, 'PERMISSION_DENIED');
+    const changes: (() => Promise<unknown>)[] = [
       () => metadata.put(lock.key, 'x'),
       () => metadata.delete(lock.key),
       () => metadata.delete({ prefix: 'flotilla/locks/' }),
@@ -80,7 +83,7 @@ describe('Flotilla’s own keys', () => {
       () => metadata.txn({ if: [], do: [{ delete: lock.key }] }),
       () => metadata.txn({ if: [], do: [], else: [{ delete: lock.key }] }),
     ];
-    for (const request of requests) await rejects(cluster.run(request()), /has no right/, 'PERMISSION_DENIED');
+    for (const change of changes) await rejects(cluster.run(change()), /other identities hold/, 'PERMISSION_DENIED');
     expect((await cluster.run(cluster.operator.metadata.delete(lock.key))).deleted).to.equal(1);
   });
 
