@@ -143,12 +143,12 @@ async function renewOther(
   if (leaf === undefined) return skipped(file, 'it is the certificate of an authority');
   if (otherLeaves.length > 0) return skipped(file, 'it has several node certificates');
   if (!ca.issued(leaf)) return skipped(file, 'another authority has issued it');
+  if (isRevoked(leaf, revoked)) return skipped(file, REVOKED);
   if (!isNearExpiry(leaf)) return { file, action: 'kept' };
   const { identity } = describeCertificate(leaf);
   const ownFile = identity === undefined ? file : nodeFiles(options.dir, identity.id).certFile;
   // It may be a backup, and the only record of a fingerprint that is still in use.
   if (ownFile !== file && existsSync(ownFile)) return skipped(file, `its id belongs to ${basename(ownFile)}`);
-  if (isRevoked(leaf, revoked)) return skipped(file, REVOKED);
   if (pem.includes('PRIVATE KEY-----')) return skipped(file, 'it also has a private key; move that to a separate file');
   const renewed = await ca.reissue(leaf, options.days);
   const chain = certificates.map((certificate) => (certificate === leaf ? renewed : certificate.toString()));

@@ -162,7 +162,10 @@ async function deny(who: string, flags: DenyFlags): Promise<number> {
   const entry = resolveFingerprint(flags.certs, certificate ?? who);
   const result = flags.undo ? await readmit(entry, flags) : await revoke(entry, note, certificate?.identity?.id, flags);
   if (flags.json) printJson({ fingerprint, ...result });
-  else print(`${flags.undo ? 'accepted again:' : 'denied'} ${fingerprint}`);
+  else if ('added' in result) print(`denied ${fingerprint}`);
+  else if (result.removed) print(`accepted again: ${fingerprint}`);
+  else
+    print(`nothing changed: ${fingerprint} is not denied; \`flotilla certs denied\` lists the fingerprints that are`);
   if (!flags.json && !flags.undo) adviseRotation(certificate);
   return EXIT_OK;
 }
@@ -200,13 +203,19 @@ async function readmit(certificate: Fingerprints, flags: DenyFlags): Promise<{ r
   const file = denyFileOf(flags.certs);
   const before = existsSync(file) ? readFileSync(file) : undefined;
   const removed = removeFromDenyList(flags.certs, certificate);
+  let wasInCluster = false;
   try {
-    await updateCluster(flags, (admin) => admin.readmitCertificate(certificate, ADMIN_TIMEOUT));
+    await updateCluster(flags, async (admin) => {
+      const count = async (): Promise<number> => (await admin.deniedCertificates(ADMIN_TIMEOUT)).length;
+      const countBefore = await count();
+      await admin.readmitCertificate(certificate, ADMIN_TIMEOUT);
+      wasInCluster ||= (await count()) < countBefore;
+    });
   } catch (error) {
     if (removed && before !== undefined) await writeAtomically(file, before, statSync(file).mode);
     throw error;
   }
-  return { removed };
+  return { removed: removed || wasInCluster };
 }
 
 /** @param holder is not asked if it is a director, because the denial disconnects it */

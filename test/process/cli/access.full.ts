@@ -1,7 +1,8 @@
 import { X509Certificate } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
+import { readCertificate } from '../../../src/certs/index.js';
 import type { AuditEntry } from '../../../src/entries/admin.js';
 import { ensureNodeCertificate } from '../../../src/index.js';
 import { type Outcome, Sandbox, type Started, until } from './flotilla.js';
@@ -140,5 +141,14 @@ describe('permissions, from the command line', () => {
     expect(partial.stderr).to.include('actors and schedules left out');
     expect((await flotilla(['kv', 'export', 'flotilla/'], 'client')).code).to.equal(1);
     expect((await flotilla(['kv', 'export'], 'anna')).code).to.equal(1);
+  });
+
+  it('are restored by an undo only for the revoked key, also if the deny file lacks it', async () => {
+    expect((await flotilla(['certs', 'deny', 'anna'])).code).to.equal(0);
+    const { fingerprint } = readCertificate(join(certs, 'anna.crt'));
+    for (const file of ['anna.crt', 'anna.key', 'denied.txt']) rmSync(join(certs, file));
+    expect((await flotilla(['status'], 'anna')).code).to.equal(0);
+    expect((await flotilla(['certs', 'deny', 'anna', '--undo'])).stdout).to.match(/^nothing changed: /);
+    expect((await flotilla(['certs', 'deny', fingerprint, '--undo'])).stdout).to.match(/^accepted again: /);
   });
 });

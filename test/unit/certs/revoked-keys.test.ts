@@ -11,6 +11,7 @@ import {
   isListed,
   readCertificate,
   readDenyList,
+  readFingerprints,
   removeFromDenyList,
   revokedIn,
 } from '../../../src/certs/index.js';
@@ -49,6 +50,15 @@ describe('the fingerprints of a certificate', () => {
     for (const id of ['w1', 'gateway'] as const) {
       expect(read(id).relatedFingerprints).to.deep.equal(history.slice(0, 8).map((each) => each[id]));
     }
+  });
+
+  it('include no more than 8 predecessors, whatever its CA has written', async () => {
+    const certificate = new X509Certificate(readFileSync(join((await folder()).dir, 'w1.crt')));
+    const value = Array(9)
+      .fill(`URI:urn:flotilla:renews:${'ab'.repeat(32)}`)
+      .join(', ');
+    Object.defineProperty(certificate, 'subjectAltName', { value });
+    expect(readFingerprints(certificate).relatedFingerprints).to.have.lengthOf(8);
   });
 
   for (const [entry, isRevoked] of [
@@ -104,6 +114,13 @@ describe('a revocation in the deny file', () => {
     const report = await renew();
     for (const id of ['w1', 'gateway']) expect(report).to.include(`kept     ${id}.crt (skipped: it is revoked`);
     expect(report).to.include('renewed  w2.crt');
+  });
+
+  it('is reported for a certificate that needs no renewal', async () => {
+    const { dir, read, renew } = await folder();
+    await ensureNodeCertificate({ dir, role: 'client', id: 'bob' });
+    addToDenyList(dir, read('bob'));
+    expect(await renew()).to.include('kept     bob.crt (skipped: it is revoked');
   });
 
   it('is reported if a new certificate is created for the revoked key', async () => {
