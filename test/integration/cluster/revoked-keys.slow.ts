@@ -220,6 +220,17 @@ describe('a revocation', () => {
     expect(await errorOf(operator.admin.denyCertificate(ofDirector))).to.be.an('error');
     expect(await operator.admin.deniedCertificates()).to.deep.equal([]);
   });
+
+  it('is rejected for a key that two directors share', async () => {
+    await using cluster = await start();
+    const { issue, operator, director, directorFiles } = cluster;
+    const tls = await issue('director', 'd2', directorFiles);
+    await operator.admin.addDirector('d2');
+    const options = { tls, listen: '127.0.0.1:0', join: formatAddress(director.address), logger: silentLogger };
+    await using _second = await Director.start(options);
+    const error = await errorOf(operator.admin.denyCertificate(readCertificate(tls.certFile)));
+    expect(error?.message).to.include('share that key');
+  });
 });
 
 describe('a worker that is cut off from the directors', () => {
@@ -239,7 +250,7 @@ describe('a worker that is cut off from the directors', () => {
     // A worker that denies the director's certificate cannot connect to it.
     const [dir, ofDirector] = [join(files.denyFile, '..'), readCertificate(directorFiles.certFile)];
     addToDenyList(dir, ofDirector);
-    await until(() => worker.isDenied(ofDirector.fingerprint));
+    await until(() => worker.notReady() !== undefined);
     await operator.admin.denyCertificate(readCertificate(ofThief.certFile));
     expect(await ended).to.include({ reason: 'DRAINING' });
     expect(worker.notReady()).to.include('worker w2 has newer access rules');

@@ -1,3 +1,4 @@
+import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { renameSync, writeFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
@@ -6,8 +7,9 @@ import { Agent, request } from 'node:https';
 import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
 import { expect } from 'chai';
+import { readFingerprints } from '../../../src/certs/index.js';
 import * as pb from '../../../src/etcd/messages.js';
-import { Director, silentLogger } from '../../../src/index.js';
+import { ClusterClient, Director, formatAddress, silentLogger } from '../../../src/index.js';
 import { systemClock } from '../../../src/system/index.js';
 import { temporaryDirectory } from '../../support/certs.js';
 import { type Authority, authority, issue } from '../../support/pki.js';
@@ -104,6 +106,17 @@ describe('client certificates of open connections to the etcd and HTTPS ports', 
       etcdTls: { clientCaFile: replace('users.crt', users.pem) },
       logger,
     });
+  });
+
+  it('closes the connection of an etcd user whose key is revoked', async () => {
+    const user = await clientOf([users]);
+    const session = connect(`https://127.0.0.1:${portOf('etcd')}`, user).on('error', () => undefined);
+    await roundTrip(session);
+    const { ca, cert, key } = await clientOf([kept]);
+    const directors = formatAddress(director.address);
+    await using operator = await ClusterClient.connect({ tls: { ca, cert, key }, directors, logger: silentLogger });
+    await operator.admin.denyCertificate(readFingerprints(new X509Certificate(user.cert)).keyFingerprint);
+    await until(() => session.destroyed);
   });
 
   it('ends the endless streams of a removed CA, finishes its in-flight call, and keeps other clients', async () => {

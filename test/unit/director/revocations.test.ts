@@ -10,6 +10,8 @@ function director() {
   const control = new AccessControl();
   const entries = new Map<string, DeniedCertificate>();
   const warnings: string[] = [];
+  /** The entries that the cluster has committed, and this director has not applied yet. */
+  const unapplied: DeniedCertificate[] = [];
   const counts = { rotations: 0 };
   const apply = () =>
     control.replace({ rules: [], denied: [...new Set([...entries.values()].flatMap(allFingerprints))] });
@@ -23,7 +25,9 @@ function director() {
       get deniedCertificates() {
         return [...entries.values()];
       },
-      sync: async () => {},
+      sync: async () => {
+        for (const entry of unapplied.splice(0)) store(entry);
+      },
       amendDenial: async (_entry, amended) => store(amended),
       readmit: async (fingerprint) => void entries.delete(fingerprint),
     },
@@ -39,7 +43,7 @@ function director() {
   const see = (fingerprint: string, keyFingerprint: string, ...relatedFingerprints: string[]) =>
     control.seen.add({ fingerprint, keyFingerprint, relatedFingerprints });
   const deny = (fingerprint: string) => store(revocations.entryFor({ fingerprint, note: '' }));
-  return { control, counts, entries, warnings, revocations, store, see, deny };
+  return { control, counts, entries, unapplied, warnings, revocations, store, see, deny };
 }
 
 describe('an entry of the deny list', () => {
@@ -105,6 +109,24 @@ describe('an entry of the deny list', () => {
       await setImmediate();
     }
     expect(control.state?.denied).to.have.lengthOf(33);
+  });
+
+  it('is removed by a director that has not applied it yet', async () => {
+    const { entries, unapplied, revocations } = director();
+    unapplied.push({ fingerprint: 'old', note: '' });
+    await revocations.readmit({ fingerprint: 'old' });
+    expect([...unapplied, ...entries.values()]).to.deep.equal([]);
+  });
+
+  it('gets the key of a certificate in use, however many others were seen', () => {
+    const { control, see, deny } = director();
+    for (let count = 0; count < 16_384; count += 1) {
+      if (count % 10_000 === 0) see('in use', 'key');
+      see(`other ${count}`, `key ${count}`);
+    }
+    deny('in use');
+    deny('other 0');
+    expect(control.state?.denied).to.have.members(['in use', 'key', 'other 0']);
   });
 
   it('is removed together with the other entries for its key', async () => {

@@ -11,15 +11,15 @@ const RULE = jsonPut('\0access/client:*', ADMINISTRATOR);
 const LEVEL = levelPut({ level: 2, version: '0.2.0' });
 
 /** A director's records on a store with these writes. */
-async function recordsAfter(writes: readonly PutOp[]) {
+async function recordsAfter(writes: readonly PutOp[], operators?: readonly string[]) {
   const clock = new SimulatedClock();
   const { store } = new FakeCluster(clock).join('d1');
   for (const write of writes) await store.execute(write);
   const control = new AccessControl();
-  const records = new AccessRecords({ metadata: store, control, operators: undefined, clock, logger: silentLogger });
+  const records = new AccessRecords({ metadata: store, control, operators, clock, logger: silentLogger });
   records.use();
   const administers = () => control.state?.rules.some(({ rights }) => rights.includes('administer'));
-  return { records, store, administers };
+  return { records, control, store, administers };
 }
 
 describe('a stored rule that makes clients administrators', () => {
@@ -46,5 +46,37 @@ describe('a stored rule that makes clients administrators', () => {
     await records.setRule('client:*', ADMINISTRATOR);
     await records.deleteInheritedRule();
     expect(administers()).to.equal(true);
+  });
+});
+
+describe('the digest of the rules', () => {
+  const digestAfter = async (...given: Parameters<typeof recordsAfter>) =>
+    (await recordsAfter(...given)).control.state?.digest;
+  const [rule, denial] = [jsonPut('\0access/client:ann', []), jsonPut('\0denied/ab', { note: '' })];
+
+  it('depends on the stored rules and deny list', async () => {
+    const digests = await Promise.all([[], [rule], [denial]].map((writes) => digestAfter(writes)));
+    expect(new Set(digests).size).to.equal(3);
+  });
+
+  it('depends neither on the order of changes, nor on the options of a director', async () => {
+    const other = jsonPut('\0access/client:bob', []);
+    expect(await digestAfter([other, denial, rule], ['root'])).to.equal(await digestAfter([rule, other, denial]));
+  });
+});
+
+describe('an amendment of the deny list', () => {
+  it('does not bring back an entry that is removed while it is proposed', async () => {
+    const { records, store } = await recordsAfter([jsonPut('\0denied/ab', { note: '' })]);
+    const entry = records.deniedCertificates[0]!;
+    const amended = { ...entry, keyFingerprint: 'cd', relatedFingerprints: [] };
+    const execute = store.execute.bind(store);
+    store.execute = async (command) => {
+      store.execute = execute;
+      await records.readmit('ab');
+      return await execute(command);
+    };
+    await records.amendDenial(entry, amended);
+    expect(records.deniedCertificates).to.deep.equal([]);
   });
 });

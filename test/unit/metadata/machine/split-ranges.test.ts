@@ -1,9 +1,10 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { LIMITS } from '../../../../src/base/index.js';
+import { transactionResultOf } from '../../../../src/metadata/client/transaction.js';
 import type { Comparison, KvCommand, TxnCommand, TxnStep } from '../../../../src/metadata/index.js';
 import { joinAnswer, SPLIT_OUTDATED, splitRanges } from '../../../../src/metadata/machine/split-ranges.js';
-import type { KvAnswer } from '../../../../src/metadata/protocol/reply.js';
+import type { KvAnswer, TxnReply } from '../../../../src/metadata/protocol/reply.js';
 import { del, KvHarness, put, range } from './kv-harness.js';
 
 const ORDINARY = ['a', 'b', 'flotilla', 'flotilla.', 'flotilla0', 'y', 'z'];
@@ -76,6 +77,21 @@ describe('metadata: a range that does not name Flotilla’s own keys', () => {
     const compare = [{ target: 'exists', key: 'b', operand: false }] as const;
     execute(store, { type: 'txn', compare, thenOps: [], elseOps: [del({ from: '', to: undefined })] });
     expect([store.value('b'), store.value('flotilla/z')]).to.deep.equal([undefined, 'x']);
+  });
+
+  it('keeps the largest transaction within the limits of the first feature level', () => {
+    const steps = Array<TxnStep>(LIMITS.kvTxnOpsMax).fill(del({ from: '', to: undefined }));
+    const compare = Array<Comparison>(LIMITS.kvTxnOpsMax).fill({ target: 'exists', key: 'b', operand: false });
+    const answer = execute(new KvHarness(), { type: 'txn', compare, thenOps: steps, elseOps: steps });
+    expect(answer).to.have.property('replies').with.length(LIMITS.kvTxnOpsMax);
+  });
+
+  it('fails as maybe executed if a director returns the answer without joining it', () => {
+    const store = storeWith(ORDINARY);
+    const { answer } = store.apply(splitRanges(txn([del({ from: '', to: undefined })]), store.machine)!)[0]!;
+    expect(() => transactionResultOf(answer as TxnReply, 1))
+      .to.throw()
+      .with.property('maybeExecuted', true);
   });
 
   it('returns no more than fits into one reply', () => {
