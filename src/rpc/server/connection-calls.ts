@@ -17,7 +17,6 @@ import type { CallKind, PeerCalls } from './call-slots.js';
 import type { CallStopper, StoppableCall } from './call-stopper.js';
 import type { CallerClock } from './caller-clock.js';
 import { asRejection, endedByCaller } from './handler-error.js';
-import { INPUT_BYTES_MAX } from './input-digest.js';
 import type { ServedMethod } from './method-table.js';
 import { recordStart } from './outcome.js';
 import type { ServerCall } from './server-call.js';
@@ -258,11 +257,7 @@ export class ConnectionCalls implements MessageReceiver {
     const bytesMax = this.server.limits.messageBytesMax;
     const sizeBytes = messageBytes(flags, bytes, start, end);
     if (sizeBytes <= bytesMax) this.hold(call, sizeBytes);
-    const { isInternal, definition } = call.served;
-    const isOnlyMessage = definition.kind === 'unary' || definition.kind === 'serverStream';
-    if (isOnlyMessage && !isInternal && Math.max(sizeBytes, end - start) <= INPUT_BYTES_MAX) {
-      call.request = { flags, latin1: bytes.toString('latin1', start, end) };
-    }
+    call.request = call.served.requests?.copy(flags, bytes, start, end, sizeBytes);
     return readPayload(flags, bytes, start, end, bytesMax);
   }
 

@@ -2,7 +2,7 @@ import { AsyncResource } from 'node:async_hooks';
 import { randomBytes } from 'node:crypto';
 import { describeThrown, errorFields, type LoggedFailure, newFailureId, ownMessage } from '../../base/index.js';
 import type { AnyMethod, CallContext } from '../service.js';
-import type { EncodedRequest } from './input-digest.js';
+import type { EncodedRequest, RequestCopier } from './input-digest.js';
 import type { ServerOptions } from './options.js';
 
 /** Logs the exceptions of a server's handlers, each under an id that the caller gets too. */
@@ -41,7 +41,7 @@ export class FailureLog {
 
 export interface FailedCall extends Pick<CallContext, 'method' | 'headers'> {
   readonly peer: Pick<CallContext['peer'], 'role' | 'id'>;
-  readonly served?: { readonly definition: AnyMethod };
+  readonly served?: { readonly definition: AnyMethod; readonly requests?: RequestCopier | undefined };
   readonly request?: EncodedRequest | undefined;
   readonly logScope?: LogScope | undefined;
   readonly jobCall?: object | undefined;

@@ -27,6 +27,25 @@ export interface EncodedRequest {
   readonly latin1: string;
 }
 
+/**
+ * Copies the requests of one method for {@link isRejectionOf}. That costs up to 8 % of a call's CPU time, so a method that shows no
+ * sign of nested calls stops paying for it.
+ */
+export class RequestCopier {
+  private copiesLeft = TRIAL_CALLS;
+
+  /** @param sizeBytes the size of the message after decompression */
+  copy(flags: number, bytes: Buffer, start: number, end: number, sizeBytes: number): EncodedRequest | undefined {
+    if (this.copiesLeft === 0 || Math.max(sizeBytes, end - start) > INPUT_BYTES_MAX) return undefined;
+    this.copiesLeft -= 1;
+    return { flags, latin1: bytes.toString('latin1', start, end) };
+  }
+
+  onNestedCall(): void {
+    this.copiesLeft = Number.POSITIVE_INFINITY;
+  }
+}
+
 /** Whether the error is a schema's rejection of this request, or of one of its fields. */
 export function isRejectionOf(request: EncodedRequest | undefined, error: RpcError): boolean {
   const digest = rejectedInputOf(error);
@@ -53,6 +72,7 @@ export function sortKeys(value: unknown): unknown {
   return objectOf(entries.map(([key, member]) => [key, sortKeys(member)]));
 }
 
-export const INPUT_BYTES_MAX = 64 * 1024;
+const INPUT_BYTES_MAX = 64 * 1024;
+const TRIAL_CALLS = 1_000;
 /** Each field could be a guess at an internal value. */
 const FIELDS_MAX = 16;

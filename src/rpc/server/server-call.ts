@@ -36,7 +36,7 @@ export class ServerCall implements CallState {
   /** For a job, its submitter. */
   peer: CallPeer;
   jobCall: JobCall | undefined = undefined;
-  /** Set for a call with one small message. @internal */
+  /** See `RequestCopier`. @internal */
   request: EncodedRequest | undefined = undefined;
   /** Set for a call with a `queueTimeoutMs`. @internal */
   queueTimer: QueueTimer | undefined = undefined;

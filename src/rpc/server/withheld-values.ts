@@ -22,6 +22,8 @@ import { isRejectionOf } from './input-digest.js';
  */
 export function withoutValues(error: RpcError, thrown: RpcError, call: FailedCall, log: FailureLog): RpcError {
   if (originOfThrown(thrown) !== 'cluster' || !isOperationError(thrown)) return withoutInternalDetails(error);
+  // The handler may have used a client other than that of its context.
+  call.served?.requests?.onNestedCall();
   if (isRejectionOf(call.request, thrown)) return withOrigin(error, 'schema');
   const text = replacementOf(thrown, call);
   if (text === undefined) return withoutActorKey(error);

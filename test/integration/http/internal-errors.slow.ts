@@ -31,6 +31,8 @@ const Outer = defineService('outer', {
   run: unary<string, unknown>(),
   stream: serverStream<string, unknown>(),
   submit: serverStream<Form, unknown>(),
+  rarelyNested: unary<string, unknown>(),
+  ownClient: unary<string, unknown>(),
 });
 
 describe('the errors of handlers at the gateway', () => {
@@ -44,6 +46,11 @@ describe('the errors of handlers at the gateway', () => {
     const module = new URL('./failing-handlers.js', import.meta.url);
     const outer = implement(Outer, {
       run: (name, context) => context.client.service(Failing).run(name),
+      rarelyNested: (input, context) =>
+        input === 'valid'
+          ? context.client.service(Outer).ownClient('')
+          : input && context.client.service(Inner).unary(input as never),
+      ownClient: (input) => input && client.service(Inner).unary(input as never),
       async *stream(name, context) {
         yield await context.client.service(Outer).run(name);
       },
@@ -163,6 +170,23 @@ describe('the errors of handlers at the gateway', () => {
         use,
       ).to.equal(true);
     }
+  });
+
+  it('stops copying the requests of a method until it makes a nested call', async () => {
+    const { rarelyNested, ownClient } = client.service(Outer);
+    const repeat = async (method: typeof ownClient, calls: number): Promise<void> => {
+      for (let done = 0; done < calls; done += 100) await Promise.all(Array.from({ length: 100 }, () => method('')));
+    };
+    const isShown = async (method: typeof ownClient) =>
+      ((await failure(method('ann'))) as RpcError).message.includes('Expected number');
+
+    await repeat(rarelyNested, 1_000);
+    await rarelyNested('valid');
+    await repeat(rarelyNested, 1_000);
+    expect(await isShown(rarelyNested)).to.equal(true);
+
+    await repeat(ownClient, 1_000);
+    expect([await isShown(ownClient), await isShown(ownClient)]).to.deep.equal([false, true]);
   });
 
   it('compares no form above 64 KiB', async () => {
