@@ -21,11 +21,11 @@ export class JobRoutes {
     this.client = client;
     this.exposure = exposure;
     this.names = names;
-    const wrong = names.find((name) => !exposure.has(name) || this.takesStream(name));
+    const wrong = names.find((name) => !METHOD_NAME.test(name) || !exposure.has(name) || this.takesStream(name));
     if (wrong === undefined) return;
     throw new FlotillaError(
       'OPTION_INVALID',
-      `jobs has ${wrong}, which is not an exposed unary or server-streaming method`,
+      `jobs has ${wrong}, which is not an exposed unary or server-streaming method: name each in full, such as videos.transcode`,
     );
   }
 
@@ -144,6 +144,7 @@ function shownError(
   return errorJson(publicError(isInternal === true ? setOrigin(error, 'cluster') : error, method));
 }
 
+const METHOD_NAME = /^\w+(?:\.\w+)+$/;
 const PATH = /^\/([\w.]+)\/(\w+)(?:\/jobs\/([^/]+))?$/;
 const RESPOND_ASYNC = /(?:^|,)\s*respond-async\s*(?:=\s*)?(?:$|[,;])/i;
 const QUOTED_STRING = /"(?:[^"\\]|\\.)*"?/g;

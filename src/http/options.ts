@@ -110,10 +110,7 @@ const RULES = {
   },
   jobs: {
     expected: 'a list of full method names, such as videos.transcode',
-    parse: (value) =>
-      Array.isArray(value) && value.every((name) => typeof name === 'string' && /^\w+(?:\.\w+)+$/.test(name))
-        ? value
-        : undefined,
+    parse: (value) => (Array.isArray(value) && value.every((name) => typeof name === 'string') ? value : undefined),
   },
   authenticate: OPTION.callback,
   fairnessKey: OPTION.callback,

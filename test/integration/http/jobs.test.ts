@@ -181,8 +181,9 @@ describe('durable jobs through the gateway', () => {
       expect(create({ services: [entry] })).to.throw(/list of services/);
     }
     for (const name of ['flotilla.jobs.get', 'other.method', 'test.web.collect', 'test.web.*']) {
-      expect(create({ services: [Web], jobs: [name] })).to.throw(/jobs/);
+      expect(create({ services: [Web], jobs: [name] })).to.throw(`jobs has ${name}`);
     }
+    expect(create({ services: ['test.web.*'], jobs: ['test.web.*'] })).to.throw('jobs has test.web.*');
     expect((await post(`${open}/flotilla.jobs/queues`, '{}', ASYNC)).status).to.equal(404);
   });
 });
