@@ -114,6 +114,13 @@ describe('the handle from a submit', () => {
   }
 });
 
+describe("matchBy: 'id'", () => {
+  it('needs an id', async () => {
+    const { work, run } = await jobCluster();
+    await rejects(run(work.safe({}, { matchBy: 'id' })), /needs an id/);
+  });
+});
+
 describe('a client that asks for no stamps', () => {
   it('gets an array, also for a duplicate with other headers', async () => {
     const { client, work, run } = await jobCluster();
