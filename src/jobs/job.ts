@@ -11,6 +11,7 @@ import { type JobServiceClient, nextUpdate } from './directors.js';
 import { type JobChildrenOptions, readOptions } from './options.js';
 import { jobFrame } from './protocol/job-frame.js';
 import { type AskedWith, fromBytes, type JobUpdate, type StampedRef, unknownJob } from './protocol/messages.js';
+import { ADMINISTER, PERSONAL_JOB } from './protocol/permissions.js';
 import { isUnsuccessful, type JobAttempt, type JobError, type JobStatus, originOfStored } from './protocol/status.js';
 
 /**
@@ -166,11 +167,9 @@ export class JobHandle<Out> implements Job<Out> {
 
   private statusOf({ status, lacks }: JobUpdate): JobStatus {
     if (status !== undefined) return status;
-    if (lacks !== undefined)
-      throw operationError('FORBIDDEN', `reading this job needs the permission ${lacks}`, {
-        details: { right: lacks },
-      });
-    throw unknownJob(this);
+    if (lacks === undefined) throw unknownJob(this);
+    const subject = lacks === ADMINISTER ? `${PERSONAL_JOB}: any client but its submitter` : 'reading this job';
+    throw operationError('FORBIDDEN', `${subject} needs the permission ${lacks}`, { details: { right: lacks } });
   }
 
   private outputOf(update: JobUpdate): Uint8Array {

@@ -69,7 +69,7 @@ export class JobBroker {
     this.workers = new WorkerRequests(deps, table, quota, this.links, claims);
     const guard = new JobGuard(table);
     this.submissions = new Submissions(deps, table, quota, this.families, new Duplicates(deps, table, claims, guard));
-    this.changes = new Changes(clock, table, quota, claims, this.families, guard);
+    this.changes = new Changes(deps, table, quota, claims, this.families, guard);
     this.queries = new Queries(table, claims, clock, guard);
     this.expiry = new Expiry(deps, table, guard, quota);
   }

@@ -1,10 +1,11 @@
-import type { Clock } from '../../base/index.js';
+import { RpcError } from '../../base/index.js';
 import type { CallPeer } from '../../rpc/index.js';
-import type { ChangeRequest } from '../protocol/messages.js';
+import { type ChangeRequest, identityOf } from '../protocol/messages.js';
 import { hasEnded, isUnsuccessful } from '../protocol/status.js';
 import type { Claims } from './claims.js';
+import type { BrokerDependencies } from './dependencies.js';
 import type { Families } from './families.js';
-import { checkCaller, restartedBy } from './job-access.js';
+import { checkCaller, demandForJob, restartedBy } from './job-access.js';
 import type { JobGuard } from './job-guard.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobQuota } from './job-quota.js';
@@ -12,15 +13,22 @@ import type { JobTable } from './job-table.js';
 
 /** Cancels, retries and removes jobs on a client's request. */
 export class Changes {
-  private readonly clock: Clock;
+  private readonly deps: BrokerDependencies;
   private readonly table: JobTable;
   private readonly quota: JobQuota;
   private readonly claims: Claims;
   private readonly families: Families;
   private readonly guard: JobGuard;
 
-  constructor(clock: Clock, table: JobTable, quota: JobQuota, claims: Claims, families: Families, guard: JobGuard) {
-    this.clock = clock;
+  constructor(
+    deps: BrokerDependencies,
+    table: JobTable,
+    quota: JobQuota,
+    claims: Claims,
+    families: Families,
+    guard: JobGuard,
+  ) {
+    this.deps = deps;
     this.table = table;
     this.quota = quota;
     this.claims = claims;
@@ -35,8 +43,7 @@ export class Changes {
     const entry = table.findStamped(request);
     if (entry === undefined) return;
     const record = this.claims.recordOf(entry);
-    const missing = this.guard.missingToChange(entry, record, peer);
-    if (missing !== undefined) peer.demand(missing);
+    demandForJob(peer, this.guard.missingToChange(entry, record, peer));
     checkCaller(request, { ...record, reads: entry.queue.permissions.readsOf(record, entry.state) }, peer);
     if (action !== 'remove' || table.children.has(entry)) this.quota.checkWrite();
 
@@ -56,9 +63,14 @@ export class Changes {
     const record = table.read(entry);
     // Suppose that the reply is lost, and the job fails again before the client repeats its request. It asked for one retry.
     if (!isUnsuccessful(entry.state) || record.atMs !== atMs) return;
+    // Whoever has stolen the key may have submitted the job, so a new key does not adopt it.
+    if (this.deps.access.isDenied?.(identityOf(record.submitter).fingerprint) === true) {
+      const problem = 'the certificate with which the job was submitted is revoked';
+      throw RpcError.of('FORBIDDEN', `${problem}: remove the job, and submit it again`);
+    }
     // The child of a cancelled parent becomes an ordinary job, or the next leader would cancel it again.
     const leavesParent = record.parent !== undefined && this.families.hasCancelledAncestor(entry);
-    const changes = restartedBy(peer, record, Math.floor(this.clock.wallMs()));
+    const changes = restartedBy(peer, record, Math.floor(this.deps.clock.wallMs()));
     table.update(
       entry,
       record,

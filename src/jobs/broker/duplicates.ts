@@ -17,6 +17,7 @@ import {
   type JobRecord,
   linkOf,
   nameOf,
+  ownerOf,
   type StoredParent,
   submitterOf,
 } from './record.js';
@@ -67,7 +68,9 @@ export class Duplicates {
     const isOwn = attempt === undefined ? submitterOf(record) === nameOf(peer) : attempt.parent.children.has(job);
     // Job records 1 and 2 have no digest. Their submitter must still be able to repeat its submit.
     if (isOwn && match === 'unknown') return 'use';
-    if (!isById) throw idConflict(job, match === 'unknown' ? 'an input that is no longer known' : 'another input');
+    const difference = match === 'unknown' ? 'an input that is no longer known' : 'another input';
+    const isSameTenant = attempt === undefined ? isOwn : ownerOf(record) === attempt.account[0];
+    if (!isById) throw idConflict(job, difference, isSameTenant && otherHeaders === undefined);
     // A client's own requests for the result are checked when it makes them.
     if (attempt === undefined || isOwn || mayShareById(attempt.parent, job, record, this.deps.access)) return 'use';
     throw idConflict(job, "another input, and may be protected from the client of the parent's root");

@@ -14,7 +14,7 @@ import {
   withReads,
 } from '../protocol/caller-reads.js';
 import { type AskedWith, idConflict, type JobRef, type StampedRef, toSubmitter } from '../protocol/messages.js';
-import { ADMINISTER, UNLISTED_PERMISSIONS } from '../protocol/permissions.js';
+import { ADMINISTER, PERSONAL_JOB, UNLISTED_PERMISSIONS } from '../protocol/permissions.js';
 import { type JobAttempt, type JobError, type JobState, type JobStatus, withoutInput } from '../protocol/status.js';
 import { type JobRecord, nameOf, submitterOf } from './record.js';
 
@@ -41,6 +41,15 @@ export function missingPermission(record: ProtectedJob, peer: CallPeer, root = r
   if (isPersonal(reads) && !hasAskedFor(record, peer) && !hasAskedFor(root, peer)) return ADMINISTER;
   if (permissions.includes(UNLISTED_PERMISSIONS)) return mayInvestigate(record, peer) ? undefined : ADMINISTER;
   return permissions.find((permission) => !peer.may(permission));
+}
+
+/** Like `peer.demand`, but does not advise making another tenant an administrator. @throws RpcError `FORBIDDEN` */
+export function demandForJob(peer: CallPeer, missing: string | undefined): void {
+  if (missing === ADMINISTER) {
+    const problem = `${peer.role} ${peer.id} has not submitted it, and has no right "${ADMINISTER}"`;
+    throw RpcError.of('FORBIDDEN', `${PERSONAL_JOB}: ${problem}`, { details: { right: ADMINISTER } });
+  }
+  if (missing !== undefined) peer.demand(missing);
 }
 
 /** The headers in which a submit differs from the job with its id, or `undefined` if there are none. */

@@ -17,7 +17,15 @@ import {
 import { ADMINISTER } from '../protocol/permissions.js';
 import { hasEnded, type JobQueueStatus, type JobStatus } from '../protocol/status.js';
 import type { Claims } from './claims.js';
-import { attemptsFor, checkCaller, isForOtherUser, mayInvestigate, statusFor, summaryFor } from './job-access.js';
+import {
+  attemptsFor,
+  checkCaller,
+  demandForJob,
+  isForOtherUser,
+  mayInvestigate,
+  statusFor,
+  summaryFor,
+} from './job-access.js';
 import type { JobGuard } from './job-guard.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobTable } from './job-table.js';
@@ -41,7 +49,7 @@ export class Queries {
   /** Everything that the peer may know about a job. @throws RpcError `FORBIDDEN` */
   get(request: GetRequest, peer: CallPeer): JobUpdate {
     const update = this.update(request, peer, 0);
-    if (update.lacks !== undefined) peer.demand(update.lacks);
+    demandForJob(peer, update.lacks);
     const entry = this.table.findStamped(request);
     if (entry === undefined) return update;
     const record = this.claims.recordOf(entry);
@@ -115,8 +123,7 @@ export class Queries {
     const parent = this.table.findStamped(request);
     if (parent === undefined) throw unknownJob(request);
     const record = this.claims.recordOf(parent);
-    const missing = this.guard.missingToRead(parent, record, peer);
-    if (missing !== undefined) peer.demand(missing);
+    demandForJob(peer, this.guard.missingToRead(parent, record, peer));
     checkCaller(request, record, peer);
     const matches = (entry: JobEntry): boolean =>
       (after === undefined || compare(entry, after) > 0) && (state === undefined || entry.state === state);

@@ -22,7 +22,17 @@ import type { JobEntry, JobQueue } from './job-queue.js';
 import type { JobQuota } from './job-quota.js';
 import type { JobTable } from './job-table.js';
 import { stepOf, type Write } from './journal.js';
-import { accountOf, INLINE_BYTES_MAX, inputKey, type JobRecord, nameOf, recordKey, sizeOf, stampOf } from './record.js';
+import {
+  accountOf,
+  INLINE_BYTES_MAX,
+  inputKey,
+  type JobRecord,
+  nameOf,
+  recordKey,
+  sizeOf,
+  stampOf,
+  submitterOf,
+} from './record.js';
 import { encodeRecord } from './record-codec.js';
 
 /** Admits new jobs within the quota, and stores them. */
@@ -136,7 +146,7 @@ export class Submissions {
       const first = inputs.get(id);
       if (first !== undefined) {
         if (!isById && compareInputs(first, input) === 'different')
-          throw idConflict({ method, id }, 'another input in the same submit');
+          throw idConflict({ method, id }, 'another input in the same submit', true);
         sorted.areNew.push(false);
         continue;
       }
@@ -189,10 +199,12 @@ export class Submissions {
   }
 
   /** A duplicate's transaction is skipped, so that a submit can be repeated. That is only right if it is the same one. */
-  private checkSkippedTransaction(existing: readonly Duplicate[], { transactionDigest }: Origin): void {
+  private checkSkippedTransaction(existing: readonly Duplicate[], origin: Origin): void {
     const [first] = existing;
-    const wasApplied = existing.some(({ job }) => this.table.read(job).transactionDigest === transactionDigest);
-    if (first !== undefined && !wasApplied) throw idConflict(first.job, 'another transaction, or none');
+    const wasApplied = existing.some(({ job }) => this.table.read(job).transactionDigest === origin.transactionDigest);
+    if (first === undefined || wasApplied) return;
+    const isOwn = submitterOf(this.table.read(first.job)) === submitterOf(origin) && first.otherHeaders === undefined;
+    throw idConflict(first.job, 'another transaction, or none', isOwn);
   }
 
   private prepare(queue: JobQueue, job: JobSubmission, origin: Origin, isActor: boolean): NewJob {

@@ -345,9 +345,14 @@ export function unknownJob({ method, id }: JobRef): RpcError {
   );
 }
 
-/** @param difference what the existing job has. It must not describe that job's input, which may be another client's. */
-export function idConflict({ method, id }: JobRef, difference: string): RpcError {
-  const remedy = "use another id, remove that job, or set matchBy: 'id' if the id alone names the work";
+/**
+ * @param difference what the existing job has. It must not describe that job's input, which may be another client's.
+ * @param isOwn whether the job is the caller's. Nobody is advised to remove another's job, or to take its result.
+ */
+export function idConflict({ method, id }: JobRef, difference: string, isOwn = false): RpcError {
+  const remedy = isOwn
+    ? "use another id, remove that job, or set matchBy: 'id' if the id alone names the work"
+    : 'use another id, such as one that begins with the tenant or user';
   return RpcError.of('JOB_ID_CONFLICT', `the job ${JSON.stringify(id)} of ${method} has ${difference}: ${remedy}`, {
     details: { id },
   });

@@ -11,3 +11,6 @@ export function withPermissions(before: readonly string[] = [], added: readonly 
     all.length <= LIMITS.jobPermissionsMax && all.every(({ length }) => length <= LIMITS.jobPermissionCharsMax);
   return fits ? all : [UNLISTED_PERMISSIONS];
 }
+
+/** Explains why a job requires {@link ADMINISTER}. */
+export const PERSONAL_JOB = 'the job is personal, because its handler looks at its caller';

@@ -267,6 +267,7 @@ describe('a cluster with jobs', () => {
     await run(operator.admin.denyCertificate(testIdentity('client', 'thief').fingerprint));
     start();
     await rejects(run(work.safe.get('a').result()), /is revoked/);
+    await rejects(run(work.safe.get('a').retry()), /is revoked: remove the job/);
     expect(runs).to.deep.equal([]);
   });
 

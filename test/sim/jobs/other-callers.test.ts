@@ -3,7 +3,7 @@ import { defineService, implement, unary } from '../../../src/index.js';
 import { type JobStatus, jobs } from '../../../src/jobs/index.js';
 import { USER_HEADER } from '../../../src/rpc/index.js';
 import { rejects } from '../../support/rejects.js';
-import { jobCluster } from './job-cluster.js';
+import { jobCluster, Work } from './job-cluster.js';
 
 const Staff = defineService('staff', {
   badge: unary<void, string>(),
@@ -29,8 +29,9 @@ const as = (user: string) => ({ fairnessKey: user, headers: { [USER_HEADER]: use
 
 async function office() {
   const sim = await jobCluster();
+  await sim.run(sim.operator.admin.setAccess('client:*', ['call:*', 'write:*']));
   for (const who of ['client:hr', 'worker:*']) await sim.run(sim.operator.admin.setAccess(who, ['call:*', 'payroll']));
-  sim.cluster.worker('w1', [staff]);
+  sim.cluster.worker('office', [staff]);
   const jobsOf = (id: string) => jobs(sim.cluster.client(id)).service(Staff);
   return { ...sim, gateway: jobsOf('gateway'), other: jobsOf('other'), hr: jobsOf('hr') };
 }
@@ -41,6 +42,36 @@ describe('a child that answers by its fairness key', () => {
     const print = async (user: string) => await (await gateway.print(undefined, as(user))).result();
     expect(await run(print('ann'))).to.equal('badge of ann');
     await rejects(run(print('bob')), /has another caller/);
+  });
+});
+
+describe("an error about another's job", () => {
+  it('advises neither its removal nor its result, nor a grant', async () => {
+    const { work, cluster, gateway, other, run } = await office();
+    const transaction = { do: [{ put: 'order', value: 'paid' }] };
+    const foreign = jobs(cluster.client('other')).service(Work);
+    await run(work.safe({}, { id: 'a' }));
+    for (const [input, options] of [
+      [{ ms: 1 }, { id: 'a' }],
+      [{}, { id: 'a', transaction }],
+    ] as const) {
+      await rejects(run(work.safe(input, options)), /remove that job/);
+      await rejects(run(work.safe(input, { ...options, ...as('bob') })), /begins with the tenant or user$/);
+      await rejects(run(foreign.safe(input, options)), /begins with the tenant or user$/);
+    }
+    await run((await run(gateway.badge(undefined, { id: 'a', ...as('ann') }))).result());
+    const job = other.badge.get('a');
+    for (const use of ['result', 'status', 'remove'] as const)
+      await rejects(run<unknown>(job[use]()), /^the job is personal(?!.*grant)/);
+  });
+});
+
+describe("the conflict of a child with another client's job", () => {
+  it('advises only another id', async () => {
+    const { work, cluster, run, start } = await office();
+    start();
+    await run(jobs(cluster.client('other')).service(Work).safe({ ms: 1 }, { id: 'a/0' }));
+    await rejects(run((await run(work.safe({ children: [{}] }, { id: 'a' }))).result()), /tenant or user$/);
   });
 });
 
