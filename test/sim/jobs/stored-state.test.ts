@@ -198,6 +198,37 @@ describe('stored jobs', () => {
     });
   });
 
+  describe('in record format 4', () => {
+    const keys = JSON.parse(readProjectFile('test/compat/formats/jobs-4.json'));
+
+    it('have what their handlers have read about the caller', async () => {
+      const { cluster, work, run } = await withKeys(keys);
+      const other = jobs(cluster.client('other')).service(Work);
+      const { get } = other.safe;
+      const all = [get('peer'), get('user'), other.once.get('abandoned/0'), get('absent'), get('denied')];
+      expect(await run(outcomesOf(all))).to.deep.equal([
+        'FORBIDDEN',
+        'FORBIDDEN',
+        'FORBIDDEN',
+        'succeeded',
+        'succeeded',
+      ]);
+      const as = (user: string) => ({ headers: { 'flotilla-user': user } });
+      expect(await run((await run(work.safe({}, { id: 'user', ...as('ann') }))).result())).to.equal('1');
+      for (const id of ['user', 'absent']) await rejects(run(work.safe({}, { id, ...as('bob') })), /another caller/);
+      await rejects(run(other.safe({}, { id: 'denied' })), /another caller/);
+    });
+
+    it('are kept for keepMs from the removal of their failed parent, a minute after their own end', async () => {
+      const { work, run, advance } = await withKeys(keys);
+      expect(await run(work.once.list())).to.have.length(1);
+      await advance(80_000);
+      expect(await run(work.once.list())).to.have.length(1);
+      await advance(20_000);
+      expect(await run(work.once.list())).to.deep.equal([]);
+    });
+  });
+
   it('are left alone in a later format', async () => {
     const { work, run } = await withKeys({ '\u0000jobs/leader': btoa('\u0002') });
     await rejects(run(work.safe({})), /has format 2, but this version reads format 1/);
