@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { jobs } from '../../../src/jobs/index.js';
 import { bookCluster } from './book-cluster.js';
+import { Work } from './job-cluster.js';
 
 describe('the retention of children', () => {
   for (const settings of [{ keepCount: 0 }, { keepMs: 30_000 }]) {
@@ -58,6 +59,17 @@ describe('the retention of children', () => {
     });
   }
 
+  it('ends for a grandchild that a removal has cut off from its failed root', async () => {
+    const { books, build, run, advance, failing } = await bookCluster();
+    await run(books.print.configure({ keepMs: '30s' }));
+    failing.add('a');
+    await build('a', { parts: [{ parts: [{ parts: [{ method: 'print' }] }] }] });
+    await advance(31_000);
+    await run(books.render.get('a/0/0').remove());
+    await advance(31_000);
+    expect(await run(books.print.list())).to.deep.equal([]);
+  });
+
   it('ends for a grandchild when its root succeeds', async () => {
     const { books, build, run, advance } = await bookCluster();
     await run(books.print.configure({ keepMs: '30s' }));
@@ -82,6 +94,20 @@ describe('the retention of children', () => {
     await run(work.single.configure({ keepMs: '30s' }));
     const job = await run(work.safe({ children: Array(50).fill({ resultBytes: 60_000 }), childMethod: 'work.single' }));
     expect(await run(job.result())).to.equal('0');
+  });
+
+  it('keeps a result in a full quota until the parent has read it, whoever else does', async () => {
+    const { cluster, run, advance, runs, work } = await bookCluster(1, { metadata: { jobBytesMax: 2 ** 20 } });
+    await run(work.single.configure({ keepMs: '30s' }));
+    await run(work.safe({ ms: 1e9 }));
+    await run(work.once({ data: new Uint8Array(200_000) }, { delayMs: '1d' }));
+    await advance(2_000);
+    const input = { resultBytes: 500_000 };
+    const child = await run(work.single(input, { id: 'x', parent: runs[0]!.context }));
+    await run((await run(jobs(cluster.client('other')).service(Work).single(input, { id: 'x' }))).result());
+    await advance(31_000);
+    expect(await run(work.single.list())).to.have.length(1);
+    await run(child.result());
   });
 
   it('ends for a job that has submitted itself', async () => {
