@@ -93,7 +93,7 @@ export class Dialer {
   private end(dial: Dial): boolean {
     if (dial.isEnded) return false;
     dial.isEnded = true;
-    if (this.waiting.delete(dial)) return false;
+    if (this.stopWaiting(dial)) return false;
     const peer = this.peerAt(dial.address);
     if (peer.latest === dial) peer.latest = undefined;
     this.counted.delete(dial);
@@ -128,10 +128,17 @@ export class Dialer {
   }
 
   private start(dial: Dial, peer: DialedPeer): void {
-    this.waiting.delete(dial);
+    this.stopWaiting(dial);
     this.counted.add(dial);
     peer.latest = dial;
     dial.start(this.options.clock, peer.pace);
+  }
+
+  /** Returns whether the dial was waiting. */
+  private stopWaiting(dial: Dial): boolean {
+    const wasWaiting = this.waiting.delete(dial);
+    if (this.waiting.size === 0) this.timer.stop();
+    return wasWaiting;
   }
 
   private peerAt(address: SocketAddress): DialedPeer {

@@ -66,6 +66,14 @@ describe('the dialer of a node', () => {
     expect(endless.hasJustResumed(processHealth(clock))).to.equal(false);
   });
 
+  it('leaves no timer behind for a dial that has ended during a backoff', () => {
+    dialer.onClosed(dial(1), REFUSED);
+    const waiting = dial(1);
+    expect([started.has(waiting), clock.timersPending]).to.deep.equal([false, 1]);
+    dialer.onClosed(waiting, REFUSED);
+    expect(clock.timersPending).to.equal(0);
+  });
+
   it('never starts a dial that has ended while it waited', async () => {
     const [first, second] = [dial(1), dial(1)];
     dialer.onClosed(second, REFUSED);
