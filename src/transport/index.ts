@@ -31,5 +31,5 @@ export { FileChanges } from './tls/file-changes.js';
 export { createFileSessionStore } from './tls/file-session-store.js';
 export { loadTlsMaterial, type TlsFiles, type TlsOptions, type TlsPem } from './tls/key-material.js';
 export { createMemorySessionStore, SESSION_AGE_MS_MAX } from './tls/memory-session-store.js';
-export { readCertificate as readPeerCertificate, whyRejected } from './tls/peer-certificate.js';
+export { readPeerCertificate, whyRejected } from './tls/peer-certificate.js';
 export { isSessionWith } from './tls/session-cache.js';

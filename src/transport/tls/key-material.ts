@@ -22,7 +22,7 @@ import {
   usageProblems,
 } from '../../certs/index.js';
 import { certificateDateMs, isMissingFile, readText } from '../../system/index.js';
-import { readCertificate, validityProblem } from './peer-certificate.js';
+import { readPeerCertificate, validityProblem } from './peer-certificate.js';
 
 /** Key material in PEM files. Changed files are reloaded, so that certificates can be renewed without a restart. */
 export interface TlsFiles {
@@ -89,7 +89,7 @@ export async function loadTlsMaterial(options: TlsOptions, clock: Clock, previou
   if (previous !== undefined && sameCredentials(source, previous.source)) return { ...previous, denied };
   const credentials = parseCredentials(source, names);
   const { chain, authorities } = credentials;
-  const fields = readCertificate(chain[0]);
+  const fields = readPeerCertificate(chain[0]);
   if (typeof fields === 'string') throw invalid(`${names.cert} cannot be used: ${fields}`);
   const { identity } = fields;
   const issuerExpiry = issuerExpiryOf(credentials);

@@ -60,7 +60,7 @@ export class PeerCertificates {
     const [leaf] = chain;
     if (leaf === undefined) return reject('the peer presented no certificate');
     const key = [purpose, ...chain.map((der) => Buffer.from(der).toString('base64'))].join();
-    const fields = this.known.get(key) ?? readCertificate(leaf);
+    const fields = this.known.get(key) ?? readPeerCertificate(leaf);
     if (typeof fields === 'string') return reject(fields);
     const { identity } = fields;
     const name = `${identity.role} ${identity.id}`;
@@ -113,7 +113,7 @@ export function validityProblem(fields: CertificateFields, wallMs: number): stri
 }
 
 /** Parses a certificate in DER or PEM. Returns a description of the problem if that fails. */
-export function readCertificate(certificate: X509Certificate | Uint8Array | string): CertificateFields | string {
+export function readPeerCertificate(certificate: X509Certificate | Uint8Array | string): CertificateFields | string {
   let parsed: X509Certificate;
   let fingerprints: Fingerprints;
   try {
