@@ -150,7 +150,10 @@ export class Episodes {
     this.note(`${worker.id} is cut off from the directors`);
     for (const director of world.directors) world.cut(director, worker);
     const of = pick(random, ['certificate', 'permissions'] as const);
-    const undo = await this.revoke(episode, new Revocation(pick(random, this.tenants), of, { hasInformedPeers: this.workers.length > 1 }));
+    const undo = await this.revoke(
+      episode,
+      new Revocation(pick(random, this.tenants), of, { hasInformedPeers: this.workers.length > 1 }),
+    );
     await world.run(PEER_REPORT_MS);
     await this.callFor(AFTERMATH_MS);
     world.heal();
