@@ -111,7 +111,7 @@ const HINTS: Readonly<Record<string, string>> = {
   UNAUTHENTICATED: '; give the certificates of that cluster with --certs',
 };
 const DENIED_HINT =
-  '; choose another certificate with --as, or let an operator allow this one again with `flotilla certs deny ID --undo`';
+  '; choose another certificate with --as, or let an operator issue a new key and certificate. If the key is safe, `flotilla certs deny ID --undo` accepts it again';
 /** Commander throws these codes after it has printed the help or the version that the user asked for. */
 const PRINTED_ON_REQUEST: ReadonlySet<string> = new Set(['commander.helpDisplayed', 'commander.version']);
 /** Codes of errors that are caused by the arguments of the command. */
