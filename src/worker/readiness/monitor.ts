@@ -114,8 +114,9 @@ interface Failure {
 async function failureOf({ check }: HealthCheck, signal: AbortSignal): Promise<Failure | undefined> {
   try {
     const result = await check({ signal });
-    const hasFailed = result === false || (result as Partial<Response> | undefined)?.ok === false;
-    return hasFailed ? { reason: FAILED } : undefined;
+    const response = result as Partial<Response> | undefined;
+    if (response?.ok === false) return { reason: FAILED, cause: `a response with status ${response.status}` };
+    return result === false ? { reason: FAILED } : undefined;
   } catch (thrown) {
     return { reason: FAILED, cause: describeThrown(thrown ?? '') };
   }

@@ -38,6 +38,13 @@ describe('readiness', () => {
     });
   }
 
+  it("reports the status of a check's response for the log", async () => {
+    const causes: string[] = [];
+    const services = [readiness('db', { check: () => new Response(null, { status: 401 }) })];
+    await new ReadinessMonitor(services, new UnreadyCauses(), clock, (_, cause) => causes.push(cause)).checked;
+    expect(causes).to.deep.equal(['a response with status 401']);
+  });
+
   it('abandons a check that never ends, and recovers with the next', async () => {
     const signals: AbortSignal[] = [];
     const check = ({ signal }: { signal: AbortSignal }) => (signals.push(signal) === 1 ? deferred().promise : true);
