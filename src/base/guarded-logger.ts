@@ -1,3 +1,4 @@
+import { loggableMessage } from './errors/causes.js';
 import { loggableError } from './errors/loggable.js';
 import type { Logger } from './logger.js';
 import { isError } from './realms.js';
@@ -40,8 +41,9 @@ function withLoggableErrors(fields: object): object {
   for (const [key, value] of Object.entries(fields)) {
     // Any value can be thrown.
     const isThrown = key === 'err' || key === 'error' || key === 'cause';
-    if (typeof value !== 'object' || value === null || !(isThrown || isError(value))) continue;
-    loggable = { ...loggable, [key]: loggableError(value) };
+    if (isThrown && typeof value === 'string') loggable = { ...loggable, [key]: loggableMessage(value) };
+    else if (isThrown ? Object(value) === value : isError(value))
+      loggable = { ...loggable, [key]: loggableError(value) };
   }
   return loggable;
 }

@@ -56,11 +56,11 @@ export function ownMessage(thrown: unknown): string {
 }
 
 /**
- * The message of a thrown value, without the data that Flotilla or a schema has quoted in it. The paths and kinds of a schema's
- * issues replace its message. A key that does not look like the name of a field is data, such as an e-mail address in a record.
+ * The message of a thrown value, without the credentials of URLs and the data that Flotilla or a schema has quoted. The paths and
+ * kinds of a schema's issues replace its message. A key that does not look like a field's name is data, such as an e-mail address.
  */
 export function loggableMessage(thrown: unknown): string {
-  const message = ownMessage(thrown);
+  const message = ownMessage(thrown).replace(URL_CREDENTIALS, '***');
   if (!QUOTED_VALUE.test(message)) {
     return REASONS_WITH_PATH.includes(textField(thrown, 'reason')) ? message.replace(QUOTED_KEY, '[…]') : message;
   }
@@ -139,7 +139,9 @@ function textField(value: unknown, name: string): string {
 }
 
 /** What follows the words of `schemaMismatch`. */
-export const QUOTED_VALUE = /(?<=does not match its schema): .*/s;
+const QUOTED_VALUE = /(?<=does not match its schema): .*/s;
+/** A password may contain an unescaped `@`. */
+const URL_CREDENTIALS = /(?<=:\/\/)[^\s/]+(?=@)/g;
 /** A step of a path that `formatPath` has written. */
 const QUOTED_KEY = /\["(?:[^"\\]|\\.)*"\]/g;
 const REASONS_WITH_PATH = ['INPUT_INVALID', 'OUTPUT_INVALID', 'MESSAGE_TOO_LARGE'];

@@ -1,6 +1,6 @@
 /** What of an error may reach a log or a trace: its own message and stack, and nothing that only happens to be attached to it. */
 import { isError } from '../realms.js';
-import { causesOf, describeThrown, fieldOf, loggableMessage, ownMessage, QUOTED_VALUE } from './causes.js';
+import { causesOf, describeThrown, fieldOf, loggableMessage, ownMessage } from './causes.js';
 
 /**
  * Copies an error and its causes without their other properties. Those of a library's error can hold anything, at any depth:
@@ -27,7 +27,7 @@ export function loggableError(thrown: unknown, pending = new Set(causesOf(thrown
   for (const [key, value] of Object.entries(hidden)) {
     if (value !== undefined) Object.defineProperty(copy, key, { value, writable: true, configurable: true });
   }
-  const quotesData = message !== ownMessage(thrown) || QUOTED_VALUE.test(stack);
+  const quotesData = message !== ownMessage(thrown) || loggableMessage(stack) !== stack;
   copy.stack = quotesData ? [`${name}: ${message}`, ...frames].join('\n') : stack;
   for (const key of IDENTIFYING_FIELDS) {
     const value = fieldOf(thrown, key);

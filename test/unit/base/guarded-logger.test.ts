@@ -33,11 +33,35 @@ describe('a guarded logger', () => {
       })('denied'),
       request,
     ),
+    'an error whose code is an object': Object.assign(new Error('denied'), { code: request }),
     'a value that is no error': { ...request, message: 'denied' },
   };
   for (const [what, value] of Object.entries(thrown)) {
     it(`writes the message but not the properties of ${what}`, () => {
       for (const line of logsOf(value)) expect(line).to.include('denied').and.not.include('secret');
+    });
+  }
+
+  const quoting = {
+    "a URL's password": new Error('denied: postgres://app:se@secret@db/shop'),
+    "a cause's password": new Error('denied', { cause: new Error('https://secret@host') }),
+    "a thrown string's password": 'denied: redis://:secret@cache',
+    'the later lines of a rejected value': new Error('denied: the input does not match its schema: {\nsecret }'),
+    'a rejected value that only the stack has': Object.assign(new Error('denied'), {
+      stack: 'Error: the input does not match its schema: secret',
+    }),
+  };
+  for (const [what, value] of Object.entries(quoting)) {
+    it(`omits ${what}`, () => {
+      for (const line of logsOf(value)) expect(line).to.include('denied').and.not.include('secret');
+    });
+  }
+
+  for (const field of ['err', 'error', 'cause']) {
+    it(`describes a thrown object in the field ${field}`, () => {
+      const lines: string[] = [];
+      guardedLogger(pino({}, { write: (line) => void lines.push(line) })).warn({ [field]: request }, 'failed');
+      expect(lines[0]).to.include('E_DENIED').and.not.include('secret');
     });
   }
 
