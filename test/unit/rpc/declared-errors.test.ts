@@ -135,6 +135,16 @@ describe('declared errors', () => {
       ['secret', 'ann'],
       ['ann'],
     ],
+    'a date without its milliseconds': [
+      z.date().transform((date) => new Date(Math.floor(date.getTime() / 1_000) * 1_000)),
+      new Date(1_234),
+      new Date(1_000),
+    ],
+    'a nested field that toJSON hides': [
+      z.object({ user: z.any() }),
+      Object.assign(Object.create({ toJSON: () => ({ user }) }), { user: row }),
+      { user },
+    ],
     'a field that toJSON hides': [z.looseObject({}), Object.assign(Object.create({ toJSON: () => user }), row), user],
   } as const;
 
@@ -168,6 +178,12 @@ describe('declared errors', () => {
     }
     expect(() => declaredError(asynchronous, 'ABORTED', '', { details: row })).to.throw(/must be synchronous/);
     expect(() => declaredError(restructuring, 'ABORTED', '', { details: row })).to.throw(/must accept its own output/);
+  });
+
+  it("leave the details of Flotilla's own errors alone", () => {
+    const definition = withErrors(unary(), { PERMISSION_DENIED: v.object({}) });
+    const denied = RpcError.of('FORBIDDEN', 'no', { details: { right: 'admin' } });
+    expect(errorOfHandler(denied, 'shop.buy', { served: { definition } }).details).to.deep.equal({ right: 'admin' });
   });
 
   const unstable = {
