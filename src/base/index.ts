@@ -76,7 +76,15 @@ export {
 } from './errors/errors.js';
 export { isFailureId, type LoggedFailure, loggedFailureOf, newFailureId } from './errors/failure-id.js';
 export { loggableError } from './errors/loggable.js';
-export { type ErrorOrigin, originOf, rejectedInputOf, setOrigin, setRejectedInput } from './errors/origin.js';
+export {
+  calledMethodOf,
+  type ErrorOrigin,
+  originOf,
+  rejectedInputOf,
+  setCalledMethod,
+  setOrigin,
+  setRejectedInput,
+} from './errors/origin.js';
 export { RPC_CODES, type RpcCode, SERVER_FAULTS } from './errors/reason-row.js';
 export { SETUP_REASONS } from './errors/setup-reasons.js';
 export { SLOW_TCP_PEER, showsSlowPeer } from './errors/slow-peer.js';

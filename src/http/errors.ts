@@ -54,7 +54,8 @@ export function publicError(thrown: unknown, method: string | undefined): RpcErr
     return thrown.copy({ details: undefined }, 'the gateway may not call this method');
   // With 401 or 403, a page would sign its user out for the operator's mistake.
   if (permission !== undefined || reason === 'UNAUTHENTICATED') {
-    return RpcError.of('HANDLER_FAILED', 'a node of the cluster was denied access; see the log of the gateway');
+    const message = 'a node of the cluster was denied access; see the log of the gateway';
+    return RpcError.of('HANDLER_FAILED', message, loggedFailureOf(thrown));
   }
   if (reason !== 'CLOSED') return thrown.copy({ details: undefined }, rowOf(reason).meaning);
   return new RpcError('UNAVAILABLE', 'the gateway is shutting down', { reason, retryable: true, maybeExecuted });

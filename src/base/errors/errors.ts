@@ -4,10 +4,12 @@ import { REASONS, type RpcReason } from './error-table.js';
 import { type LoggedFailure, loggedFailureOf } from './failure-id.js';
 import { FlotillaError } from './flotilla-error.js';
 import {
+  calledMethodOf,
   type ErrorOrigin,
   isInternalOrigin,
   originOf,
   rejectedInputOf,
+  setCalledMethod,
   setOrigin,
   setRejectedInput,
 } from './origin.js';
@@ -112,6 +114,7 @@ export class RpcError extends Error {
       ...changes,
     });
     if (isOperationError(this) && changes.maybeExecuted !== false) asOperationError(copy);
+    setCalledMethod(copy, calledMethodOf(this));
     setRejectedInput(copy, rejectedInputOf(this));
     return setOrigin(copy, originOfCopy(this, copy));
   }

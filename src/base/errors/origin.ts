@@ -36,5 +36,16 @@ export function setRejectedInput<Created extends Error>(error: Created, digest: 
   return typeof digest === 'string' ? Object.defineProperty(error, REJECTED_INPUT, { value: digest }) : error;
 }
 
+/** The method whose server has sent the error. A log names it, because a schema's message does not. */
+export function calledMethodOf(error: Error): string | undefined {
+  return Reflect.get(error, CALLED_METHOD);
+}
+
+/** Records that method in a newly created error. Its copies keep it. */
+export function setCalledMethod<Created extends Error>(error: Created, method: string | undefined): Created {
+  return method === undefined ? error : Object.defineProperty(error, CALLED_METHOD, { value: method });
+}
+
+const CALLED_METHOD = Symbol.for('flotilla-rpc.calledMethod');
 const ORIGIN = Symbol.for('flotilla-rpc.origin');
 const REJECTED_INPUT = Symbol.for('flotilla-rpc.rejectedInput');

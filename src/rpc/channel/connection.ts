@@ -10,6 +10,7 @@ import {
   RpcError,
   type Settle,
   type SocketAddress,
+  setCalledMethod,
   type Timer,
 } from '../../base/index.js';
 import { queueMicrotask } from '../../system/index.js';
@@ -424,7 +425,8 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     if (call instanceof ClientCall && this.readLoad(bytes, start, end) !== undefined) {
       this.owner.onAnswer(this.readMs - call.startedMs, call.trafficClass);
     }
-    call.fail(readErrorBody(bytes, start, end, call instanceof ClientCall ? call.onHeaders : undefined));
+    const unary = call instanceof ClientCall ? call : undefined;
+    call.fail(setCalledMethod(readErrorBody(bytes, start, end, unary?.onHeaders), unary?.method));
     if (this.calls.size === 0) this.owner.onIdle(this);
     return true;
   }

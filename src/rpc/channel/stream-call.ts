@@ -10,6 +10,7 @@ import {
   onAbort,
   originOf,
   RpcError,
+  setCalledMethod,
   setOrigin,
 } from '../../base/index.js';
 import {
@@ -275,7 +276,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
         case FRAME.ERROR:
           this.connection.readLoad(bytes, start, end);
           this.answered = true;
-          this.end(readErrorBody(bytes, start, end, this.onHeaders));
+          this.end(setCalledMethod(readErrorBody(bytes, start, end, this.onHeaders), this.method.name));
           return false;
         case FRAME.HEADERS: {
           const target: { headers: Headers | undefined; payloadStart: number } = {

@@ -1,6 +1,14 @@
 import { AsyncResource } from 'node:async_hooks';
 import { randomBytes } from 'node:crypto';
-import { describeThrown, errorFields, type LoggedFailure, newFailureId, ownMessage } from '../../base/index.js';
+import {
+  calledMethodOf,
+  describeThrown,
+  errorFields,
+  isError,
+  type LoggedFailure,
+  newFailureId,
+  ownMessage,
+} from '../../base/index.js';
 import type { AnyMethod, CallContext } from '../service.js';
 import type { EncodedRequest, RequestCopier } from './input-digest.js';
 import type { ServerOptions } from './options.js';
@@ -20,18 +28,20 @@ export class FailureLog {
     const traceId = logScope?.traceId ?? TRACEPARENT.exec(headers.traceparent ?? '')?.[1];
     const text = describeThrown(err, ownMessage);
     const quotesValue = text !== describeThrown(err);
+    const nestedMethod = isError(err) ? calledMethodOf(err) : undefined;
     const fields = {
       ...(detail === undefined ? {} : { detail }),
       method,
+      ...(nestedMethod === undefined ? {} : { nestedMethod }),
       caller: `${peer.role}:${peer.id}`,
       failureId,
       ...(traceId === undefined ? {} : { traceId }),
       ...errorFields(err),
-      ...(quotesValue ? { hint: 'the log level debug shows the rejected value' } : {}),
+      ...(quotesValue ? { hint: 'the log level debug shows the omitted values' } : {}),
     };
     const log = (): void => {
       logger.error(fields, 'handler failed');
-      if (quotesValue) logger.debug({ method, failureId, text }, 'a value was rejected');
+      if (quotesValue) logger.debug({ method, failureId, text }, 'the whole text of a failure');
     };
     if (logScope?.resource === undefined) log();
     else logScope.resource.runInAsyncScope(log);

@@ -1,4 +1,4 @@
-import type { RpcError } from '../../base/index.js';
+import { isOperationError, type RpcError } from '../../base/index.js';
 import { isShed } from '../overload/errors.js';
 import { isRedirect } from '../sharding.js';
 import type { ServerCall } from './server-call.js';
@@ -43,11 +43,16 @@ function recordError(call: ServerCall, ending: Ending, error: RpcError, duration
   if (isRedirect(error) || resumesElsewhere) return;
   if (ending !== 'stopped') server.countFailure(trafficClass);
   else if (!wasShed) server.counters.callsCancelled++;
-  if (!isJob) connectionCalls.reportForbidden(call.method, error);
+  if (!isJob) auditDenial(call, error);
   // A stream has not failed if its reader leaves, or if a drain or a newer connection ends it.
   const hasReaderLeft = ending === 'stopped' && !wasShed && error.reason !== 'DEADLINE' && error.reason !== 'FORBIDDEN';
   if (isStream && (hasReaderLeft || error.reason === 'DRAINING')) return;
   served.calls.failed(trafficClass, error, durationMs);
+}
+
+/** A denial that an application's handler passes on is that of its worker, and the node that has denied it reports it. */
+function auditDenial({ connectionCalls, served, method }: ServerCall, error: RpcError): void {
+  if (served.isInternal || !isOperationError(error)) connectionCalls.reportForbidden(method, error);
 }
 
 const STARTED = { control: 'controlCallsStarted', data: 'dataCallsStarted', bulk: 'bulkCallsStarted' } as const;

@@ -3,6 +3,7 @@
  * and those of its output quote that output. The handler has returned none of them.
  */
 import {
+  asOperationError,
   isOperationError,
   isRecord,
   loggedFailureOf,
@@ -31,7 +32,7 @@ export function withoutValues(error: RpcError, thrown: RpcError, call: FailedCal
   const logged = thrown.failureId === undefined ? log.write(call, thrown, undefined) : loggedFailureOf(thrown);
   const retryAfter = retryAfterMs === undefined ? {} : { retryAfterMs };
   const options = { reason, retryable, maybeExecuted: true, details: text.details, ...retryAfter, ...logged };
-  return setOrigin(new RpcError(code, text.message, options), 'cluster');
+  return setOrigin(asOperationError(new RpcError(code, text.message, options)), 'cluster');
 }
 
 /** `undefined` if the error describes only the cluster, such as a lost connection. */

@@ -5,6 +5,7 @@
 import { types } from 'node:util';
 import {
   asOperationError,
+  calledMethodOf,
   causesOf,
   describeThrown,
   type ErrorOrigin,
@@ -22,6 +23,7 @@ import {
   type Path,
   RpcError,
   rejectedInputOf,
+  setCalledMethod,
   setOrigin,
   setRejectedInput,
 } from '../../base/index.js';
@@ -162,6 +164,7 @@ export interface PackedError {
   readonly causes: ReadonlyMap<string, PackedCause | PackedCause[]>;
   readonly isOfOperation: boolean;
   readonly origin: ErrorOrigin | undefined;
+  readonly calledMethod: string | undefined;
   readonly rejectedInput: string | undefined;
 }
 
@@ -193,6 +196,7 @@ export function packError(error: Error, pending = new Set(causesOf(error))): Pac
     isOfOperation: isOperationError(error),
     origin: originOf(error),
     rejectedInput: rejectedInputOf(error),
+    calledMethod: calledMethodOf(error),
   };
 }
 
@@ -216,6 +220,7 @@ export function unpackError({
   isOfOperation,
   origin,
   rejectedInput,
+  calledMethod,
 }: PackedError): Error {
   const error = Reflect.construct(Error, [message], ERROR_CLASSES[type] ?? Error);
   for (const [key, packed] of causes) {
@@ -225,6 +230,7 @@ export function unpackError({
   for (const [key, bytes] of fields) Reflect.set(error, key, fromWire(bytes));
   setOrigin(error, origin);
   setRejectedInput(error, rejectedInput);
+  setCalledMethod(error, calledMethod);
   return isOfOperation ? asOperationError(error) : error;
 }
 

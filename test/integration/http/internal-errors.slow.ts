@@ -1,11 +1,12 @@
 import { inspect } from 'node:util';
 import { expect } from 'chai';
-import { type Logger, type RpcError, rejectedInputOf, silentLogger } from '../../../src/base/index.js';
+import { type Logger, RpcError, rejectedInputOf, silentLogger } from '../../../src/base/index.js';
 import type { ClusterClient } from '../../../src/client/index.js';
 import type { ErrorJson } from '../../../src/http/browser/gateway-error.js';
 import { createGateway, type GatewayOptions } from '../../../src/http/index.js';
 import { jobs } from '../../../src/jobs/index.js';
 import { Cluster } from '../../../src/local-cluster.js';
+import type { AuditEntry } from '../../../src/node/index.js';
 import { defineService, implement, serverStream, unary } from '../../../src/rpc/index.js';
 import { inProcesses, inThreads, requiredPermissions } from '../../../src/worker/index.js';
 import { until } from '../cluster/support.js';
@@ -33,6 +34,7 @@ const Outer = defineService('outer', {
   submit: serverStream<Form, unknown>(),
   rarelyNested: unary<string, unknown>(),
   ownClient: unary<string, unknown>(),
+  deny: unary<void, void>(),
 });
 
 describe('the errors of handlers at the gateway', () => {
@@ -40,7 +42,9 @@ describe('the errors of handlers at the gateway', () => {
   let client: ClusterClient;
   let logged: object[] = [];
   const record = (fields: object): void => void logged.push(fields);
-  const logger: Logger = { ...silentLogger, debug: record, warn: record, error: record };
+  let audited: AuditEntry[] = [];
+  const info = ({ audit }: { audit?: AuditEntry }): void => void (audit && audited.push(audit));
+  const logger: Logger = { ...silentLogger, info, debug: record, warn: record, error: record };
 
   before(async () => {
     const module = new URL('./failing-handlers.js', import.meta.url);
@@ -51,6 +55,7 @@ describe('the errors of handlers at the gateway', () => {
           ? context.client.service(Outer).ownClient('')
           : input && context.client.service(Inner).unary(input as never),
       ownClient: (input) => input && client.service(Inner).unary(input as never),
+      deny: () => Promise.reject(RpcError.of('FORBIDDEN', 'not yours')),
       async *stream(name, context) {
         yield await context.client.service(Outer).run(name);
       },
@@ -170,6 +175,26 @@ describe('the errors of handlers at the gateway', () => {
         use,
       ).to.equal(true);
     }
+  });
+
+  it('logs which nested method has rejected an input', async () => {
+    logged = [];
+    await errorsOfForm('a copy of the form');
+    expect(logged.filter((fields) => Reflect.get(fields, 'nestedMethod') === 'inner.unary')).to.have.length(4);
+  });
+
+  it("gives a worker's denial the id of that worker's log entry, and audits no denial of the caller", async () => {
+    logged = [];
+    audited = [];
+    const { flotilla } = await routes.handler!('a key of the store');
+    expect(logged.map((fields) => Reflect.get(fields, 'failureId'))).to.deep.equal([
+      flotilla?.failureId,
+      flotilla?.failureId,
+    ]);
+    await failure(client.service(Outer).deny());
+    expect(audited.map(({ what }) => what))
+      .to.include('outer.deny')
+      .and.not.include('failing.run');
   });
 
   it('stops copying the requests of a method until it makes a nested call', async () => {

@@ -30,6 +30,8 @@ describe('the text of an error that a handler passes on', () => {
   ] as const;
   const withheld = [
     ...reasons.map(quoting),
+    operationError('FORBIDDEN', 'secret', { details: { right: 'watch:secret' } }),
+    operationError('LOCK_LOST', 'the lock "the handler of secret" is lost'),
     operationError(
       'MESSAGE_TOO_LARGE',
       'the input has 9 values, but the limit is 8 (input.secret has 9 keys); send less',
@@ -87,7 +89,7 @@ describe('the text of an error that a handler passes on', () => {
 
   it("loses only an actor's key if it reports overload", () => {
     const { error, logged } = passOn(
-      operationError('OVERLOADED', '2 calls are queued for actor cart "secret" (mailboxMax)'),
+      operationError('OVERLOADED', '2 calls are queued for actor cart "a\\"secret" (mailboxMax)'),
     );
     expect([error.message, logged]).to.deep.equal(['2 calls are queued for actor cart (mailboxMax)', []]);
   });
