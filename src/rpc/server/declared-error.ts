@@ -1,15 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { StandardSchemaV1 } from '@standard-schema/spec';
-import {
-  FlotillaError,
-  objectOf,
-  originOfThrown,
-  type RpcCode,
-  RpcError,
-  type RpcErrorOptions,
-  typeOf,
-  withOrigin,
-} from '../../base/index.js';
+import { FlotillaError, objectOf, type RpcCode, RpcError, type RpcErrorOptions, typeOf } from '../../base/index.js';
 import { checkDetails, type DetailsOf, type MethodErrors, schemaOfError } from '../declared-errors.js';
 import { plainIssue } from '../schema-issues.js';
 import type { AnyMethod } from '../service.js';
@@ -65,7 +56,7 @@ export function withDeclaredDetails(
   } catch {
     details = { omitted: 'the schema of a declared error must be synchronous, and must not throw' };
   }
-  return withOrigin(error.copy({ details }), originOfThrown(error));
+  return error.copy({ details });
 }
 
 function check(schema: StandardSchemaV1, details: unknown): StandardSchemaV1.Result<unknown> {

@@ -130,6 +130,11 @@ describe('declared errors', () => {
       new Date('1990-05-17'),
       new Date('1990-01-01'),
     ],
+    'masked bytes': [
+      z.instanceof(Buffer).transform(({ length }) => Buffer.alloc(length, 0xff)),
+      Buffer.of(0x80),
+      Buffer.of(0xff),
+    ],
     'a filtered array': [
       z.array(z.string()).transform((names) => names.filter((name) => name !== 'secret')),
       ['secret', 'ann'],
