@@ -78,5 +78,5 @@ interface Replacement {
 /** A count and its limit, which the path to the largest part of the message follows. */
 const EXCESS_BEFORE_PATH = /^the \w+ has [\w ,]+, but the limit [\w .,]+\d(?= \()/;
 const ACTOR_KEY = /(?<=\bactor \S+) ".*"/s;
-const KEY_PERMISSION = /^(read|write|watch)(?=:)/;
+const KEY_PERMISSION = /^(read|write|watch)(?=:|$)/;
 const WITHHELD = /^(a request by )?the handler of /;

@@ -31,6 +31,7 @@ describe('the text of an error that a handler passes on', () => {
   const withheld = [
     ...reasons.map(quoting),
     operationError('FORBIDDEN', 'secret', { details: { right: 'watch:secret' } }),
+    operationError('FORBIDDEN', 'secret', { details: { right: 'write' } }),
     operationError('LOCK_LOST', 'the lock "the handler of secret" is lost'),
     operationError(
       'MESSAGE_TOO_LARGE',
