@@ -72,25 +72,23 @@ describe("a job's handler", () => {
         });
       }
 
-      if (service === mirror) {
-        it('makes the job personal when an interceptor reads the peer', async () => {
-          const job = await jobs(ann).service(Mirror).look('audited');
-          await job.result();
-          await rejects(jobs(bob).service(Mirror).look.get(job.id).result(), /permission administer/);
-        });
+      it('makes the job personal when an interceptor reads the peer', async () => {
+        const job = await jobs(ann).service(Mirror).look('audited');
+        await job.result();
+        await rejects(jobs(bob).service(Mirror).look.get(job.id).result(), /permission administer/);
+      });
 
-        it('on an actor makes the job personal only if it looks at the caller', async () => {
-          for (const input of [false, true]) {
-            const job = await jobs(ann)
-              .service(Desk)
-              .ask({ key: 'a', input }, { id: String(input), ...as('ann') });
-            await job.result();
-          }
-          const { get } = jobs(bob).service(Desk).ask;
-          expect(await get('false').result()).to.equal(false);
-          await rejects(get('true').result(), /permission administer/);
-        });
-      }
+      it('on an actor makes the job personal only if it looks at the caller', async () => {
+        for (const input of [false, true]) {
+          const job = await jobs(ann)
+            .service(Desk)
+            .ask({ key: 'a', input }, { id: String(input), ...as('ann') });
+          await job.result();
+        }
+        const { get } = jobs(bob).service(Desk).ask;
+        expect(await get('false').result()).to.equal(false);
+        await rejects(get('true').result(), /permission administer/);
+      });
     });
   }
 });
