@@ -198,6 +198,8 @@ export interface NodeChannel extends Caller {
   /** See `RpcChannel`. @internal */
   readonly isAffordable?: boolean;
   /** See `RpcChannel`. @internal */
+  readonly isSending?: boolean;
+  /** See `RpcChannel`. @internal */
   withdraw?(settle: Settle): boolean;
   /** See `RpcChannel`. @internal */
   setConnectGate?(gate: () => string | undefined): void;

@@ -61,7 +61,7 @@ export class WorkerProbe {
     if (this.loadAgeMs > LOAD_VALID_MS) worker.forgetOthersLoad();
 
     // No reply is expected without a connection, which the channel restores automatically.
-    const expectsReply = !hasReplied && channel.state === 'ready' && (worker.outstanding > 0 || worker.suspected);
+    const expectsReply = !hasReplied && channel.isSending === true && (worker.outstanding > 0 || worker.suspected);
     if (!expectsReply) worker.setSuspected(false);
     const demotion = channel.state === 'idle' ? undefined : worker.demotion;
     const isWatched = expectsReply || (demotion !== undefined && !hasReplied);

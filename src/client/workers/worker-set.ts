@@ -348,7 +348,7 @@ export class WorkerSet {
    * case it answers the ping, and they continue.
    */
   private dropIfReplaced(worker: RemoteWorker, successor: WorkerRecord): void {
-    if (!sameAddress(successor.address, worker.record.address) || worker.connection !== 'ready') {
+    if (!sameAddress(successor.address, worker.record.address) || worker.openChannel?.isSending !== true) {
       this.drop(worker);
       return;
     }

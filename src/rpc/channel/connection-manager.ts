@@ -17,8 +17,8 @@ import { SuspectConnection } from './suspect-connection.js';
 
 /**
  * - `idle`: there is no connection, and the channel does not connect until a call is made.
- * - `connecting`: the channel is connecting, and calls wait for the outcome.
- * - `ready`: calls can be sent.
+ * - `connecting`: the peer has not answered yet. Calls wait for the outcome, or are sent ahead of it.
+ * - `ready`: the peer has answered the hello.
  * - `unavailable`: the last attempt to connect failed. Another one follows after a backoff. Until it succeeds, calls
  *   fail with `NOT_CONNECTED`, unless they set `waitForReady`.
  * - `closed`: the channel was closed, which is final.
@@ -26,10 +26,10 @@ import { SuspectConnection } from './suspect-connection.js';
 export type ChannelState = 'idle' | 'connecting' | 'ready' | 'unavailable' | 'closed';
 
 export interface ChannelCounters {
-  /** Connections that were established. */
+  /** Connections on which the peer has answered the hello, and attempts that have failed before that. */
   connects: number;
   connectFailures: number;
-  /** Established connections that were resumed with a session ticket, and those that offered 0-RTT data. */
+  /** Established connections that were resumed with a session ticket, and attempts that offered 0-RTT data. */
   resumed: number;
   earlyData: number;
   /** Connections that were replaced because of their age, a changed certificate, the number of their streams, or a long pause of this process. */
@@ -46,7 +46,7 @@ export interface ConnectionListener {
   onUsable(early: boolean): void;
   /** An attempt to connect has failed, or the connection has ended. */
   onUnavailable(reason: CloseReason): void;
-  /** Calls that wait for the peer's hello or for the bulk connection may be able to start. */
+  /** Calls that wait for the bulk connection may be able to start. */
   onBulkSettled(): void;
   readonly onAnswer: ConnectionOwner['onAnswer'];
   readonly onLoad: ConnectionOwner['onLoad'];
@@ -270,18 +270,15 @@ export class ConnectionManager implements ConnectionOwner {
       return;
     }
     if (early) this.counters.earlyData++;
-    // 0-RTT data can be sent before anything has arrived, so it does not show whether the peer is alive.
-    if (early && this.suspect !== undefined) return;
-    // A working connection is only replaced after the hello, because the peer may still reject the new one.
-    if (connection === this.dialing && this.current === undefined) this.promote(connection);
-    if (connection === this.current) this.use(connection);
+    // Calls save round trips by not waiting for the hello, but 0-RTT data is sent before anything has arrived, and the peer may
+    // still reject a completed handshake. So they do wait if there is an older connection, or the last attempt has failed.
+    if (connection === this.dialing && this.newest === undefined && this.state === 'connecting')
+      this.promote(connection);
+    if (connection === this.current) this.listener.onUsable(early);
   }
 
   onHello(connection: ClientConnection, ack: HelloAck): void {
-    if (connection === this.dialing) {
-      this.promote(connection);
-      this.use(connection);
-    }
+    if (connection === this.dialing) this.promote(connection);
     if (connection === this.bulk) {
       this.isReplacingBulk = false;
       connection.startAging();
@@ -291,9 +288,13 @@ export class ConnectionManager implements ConnectionOwner {
     // Resetting this at the handshake would remove the backoff for a peer that rejects the hello.
     this.attempt = 0;
     this.hasWarnedOfLimit = false;
+    this.lastFailure = undefined;
+    this.counters.connects++;
+    if (connection.connection?.resumed === true) this.counters.resumed++;
     this.onPeerIdentified(unmapIpv4((connection.remote ?? this.options.target.address).host), ack);
     this.setDraining(ack.draining);
-    this.listener.onBulkSettled();
+    this.setState('ready');
+    this.listener.onUsable(false);
   }
 
   onGoingAway(connection: ClientConnection): void {
@@ -356,7 +357,8 @@ export class ConnectionManager implements ConnectionOwner {
     this.listener.onBulkSettled();
   }
 
-  private onCurrentClosed({ mayHaveExpired }: ClientConnection, reason: CloseReason): void {
+  private onCurrentClosed({ ack, mayHaveExpired }: ClientConnection, reason: CloseReason): void {
+    if (ack === undefined) this.counters.connectFailures++;
     this.current = undefined;
     this.bulkFailure = undefined;
     // A connection that has expired during a pause of this process says nothing about the peer.
@@ -415,16 +417,6 @@ export class ConnectionManager implements ConnectionOwner {
     this.bulk = undefined;
     this.bulkFailure = undefined;
     if (bulk !== undefined) this.retire(bulk);
-  }
-
-  private use(connection: ClientConnection): void {
-    const early = connection.state === 'early';
-    if (!early) {
-      this.lastFailure = undefined;
-      if (connection.connection?.resumed === true) this.counters.resumed++;
-    }
-    this.setState('ready');
-    this.listener.onUsable(early);
   }
 
   /** Closes a suspect connection: after its last call if packets have arrived on it again, otherwise immediately. */
@@ -487,8 +479,6 @@ export class ConnectionManager implements ConnectionOwner {
     const old = this.newest;
     this.dialing = undefined;
     this.current = connection;
-    this.counters.connects++;
-    this.setDraining(false);
     if (this.suspect !== undefined) this.suspect.decideSoon();
     else if (old !== undefined) this.retire(old);
     // A bulk port that has answered may accept this node now, as after a change of certificates.

@@ -130,6 +130,11 @@ export class CompleteRpcChannel implements Caller {
     return this.connections.current?.ack;
   }
 
+  /** Whether calls are sent. That may begin before the peer has answered, so it does not show that it is reachable. @internal */
+  get isSending(): boolean {
+    return this.connections.current !== undefined;
+  }
+
   /** @internal */
   get heardMs(): number {
     return this.connections.current?.heardMs ?? Number.NEGATIVE_INFINITY;
@@ -205,7 +210,7 @@ export class CompleteRpcChannel implements Caller {
   }
 
   /**
-   * Connects, and resolves when calls of any kind can be made.
+   * Connects, and resolves when the peer has answered the hello.
    *
    * @throws RpcError `NOT_CONNECTED` after `timeoutMs`, with the last failure in its message; `CLOSED`
    */
@@ -214,16 +219,13 @@ export class CompleteRpcChannel implements Caller {
     return new Promise((resolve, reject) => {
       const deadlineMs =
         this.options.clock.nowMs() + CALL_OPTIONS.argument('timeoutMs', timeoutMs ?? Number.POSITIVE_INFINITY);
-      if (this.connections.current?.state === 'open') return resolve();
-      if (this.state === 'closed') return reject(this.admission.closedError());
-      this.admission.wait({
-        idempotent: false,
-        waitsForReady: true,
-        deadlineMs,
-        proceed: resolve,
-        fail: reject,
-        timeoutReason: 'NOT_CONNECTED',
-      });
+      const wait = { idempotent: false, waitsForReady: true, deadlineMs, timeoutReason: 'NOT_CONNECTED' } as const;
+      const proceed = (): void => {
+        if (this.state === 'ready') resolve();
+        else if (this.state === 'closed') reject(this.admission.closedError());
+        else this.admission.wait({ ...wait, proceed, fail: reject });
+      };
+      proceed();
     });
   }
 

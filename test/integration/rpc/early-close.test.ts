@@ -27,13 +27,13 @@ describe('connections that a client abandons in 0-RTT, over QUIC', () => {
       new RpcChannel({ ...common, endpoint: peer, target: { address: node.address, role: 'worker' }, identity });
     const first = channel();
     await serviceClient(Quick, first).call(null);
-    await until('a session ticket', () => first.state === 'ready' && first.hello !== undefined);
+    await until('a session ticket', () => first.state === 'ready');
     await first.close();
     let early = 0;
     for (let i = 0; i < 40; i++) {
       const leaving = channel();
       leaving.connect();
-      await until('the channel to be ready', () => leaving.state === 'ready');
+      await until('the channel to send', () => leaving.isSending);
       if (leaving.earlyData) early++;
       await leaving.close();
     }

@@ -81,7 +81,7 @@ for (const [transport, open] of [
       const channel = world.channel({ clock });
       const orders = serviceClient(Orders, channel);
       const held = [orders.hold(null), orders.hold(null)];
-      await world.until('both handlers to start', () => holds === 2);
+      await world.until('both handlers to start', () => holds === 2 && channel.state === 'ready');
       expect(channel.counters.connects).to.equal(1);
 
       aheadMs = 33_000;

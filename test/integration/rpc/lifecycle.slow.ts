@@ -355,7 +355,7 @@ onBothTransports('a channel', (world) => {
   it('closes immediately and fails all its calls, also through `await using`', async () => {
     const { client, channel } = setUp();
     const running = [client.wait(null), client.busy(2), collect(client.feed(null))].map((call) => errorOf(call));
-    await world().until('the handlers', () => server.started === 3);
+    await world().until('the handlers', () => server.started === 3 && channel.state === 'ready');
     await world().run(async () => {
       await using closing = channel;
       expect(closing.state).to.equal('ready');

@@ -68,6 +68,10 @@ export class FakeChannel implements NodeChannel {
     this.target = target;
   }
 
+  get isSending(): boolean {
+    return this.state === 'ready' || (this.state === 'connecting' && this.earlyData);
+  }
+
   begin(method: MethodRef, input: unknown, options: CallOptions | undefined, settle: Settle): void {
     const call = { method, input: received(input), lateInput: () => received(input), options, settle };
     if (this.state === 'closed') settle.reject(RpcError.of('CLOSED', 'closed'));

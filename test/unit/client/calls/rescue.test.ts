@@ -24,6 +24,15 @@ function calling(workers: number, settings: Options = {}, input: unknown = {}) {
 }
 
 describe('an idempotent call at a silent worker', () => {
+  it('goes to another worker if it was sent as 0-RTT data', async () => {
+    const { result, first, besides, silence } = calling(2);
+    first.earlyData = true;
+    first.setState('connecting');
+    await silence(first);
+    besides(first).answer('second');
+    expect(await result).to.equal('second');
+  });
+
   it('goes to a third worker when the second one is silent too, and half of the pool remains', async () => {
     const { cluster, result, first, besides, silence } = calling(6);
     await silence(first);

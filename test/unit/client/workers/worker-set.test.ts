@@ -95,6 +95,17 @@ describe('the workers of a cluster client', () => {
     expect(await direct).to.equal('from the new process');
   });
 
+  it('finish calls that reach them as 0-RTT data before the client is notified of their restart', async () => {
+    const cluster = new FakeCluster({ workers: 1 });
+    void cluster.client.unary(GET, {});
+    const holder = cluster.holder();
+    holder.earlyData = true;
+    holder.setState('connecting');
+    cluster.add('w1', { instance: 'second' });
+    expect(holder.state).to.equal('connecting');
+    holder.answer('from the new process');
+  });
+
   it('finish calls that reach them before the client is notified of their restart', async () => {
     const cluster = new FakeCluster({ workers: 1 });
     const result = cluster.client.unary(PUT, {});

@@ -61,7 +61,7 @@ describe('a connection without a hello whose caller reports silence', () => {
   /** Pauses the server when the client's side has opened. The client reports silence after `SILENCE_MS` and another 2 s. */
   async function openWithoutHello() {
     const { clock, client, server, channel } = connect();
-    await clock.runUntil(() => channel.state === 'ready', 100);
+    await clock.runUntil(() => channel.isSending, 100);
     server.pause();
     client.setTimer(SILENCE_MS + 2_000, () => channel.onSilence(clock.nowMs()));
     return { clock, client, server, channel };
@@ -84,5 +84,22 @@ describe('a connection without a hello whose caller reports silence', () => {
     client.resume();
     await clock.advance(200);
     expect(channel.state).to.equal('idle');
+  });
+});
+
+describe('a channel whose peer stops between the handshake and the hello', () => {
+  it('is not ready until the peer resumes', async () => {
+    const { clock, server, channel } = connect();
+    let isReady = false;
+    void channel.ready(60_000).then(() => {
+      isReady = true;
+    });
+    await clock.runUntil(() => channel.isSending, 100);
+    server.pause();
+    await clock.advance(1_000);
+    expect([channel.state, isReady]).to.deep.equal(['connecting', false]);
+    server.resume();
+    await clock.advance(100);
+    expect([channel.state, isReady]).to.deep.equal(['ready', true]);
   });
 });
