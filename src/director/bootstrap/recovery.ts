@@ -3,7 +3,14 @@ import { join } from 'node:path';
 import { FlotillaError, type Logger, type NodeId, silentLogger } from '../../base/index.js';
 import { parseOptions } from '../../config/index.js';
 import { encodeRequest, KvMachine } from '../../metadata/index.js';
-import { type GroupId, readMemberState, recoverGroup, type StoredMemberState } from '../../raft/index.js';
+import type { NodeRuntime } from '../../node/index.js';
+import {
+  type GroupId,
+  type LogIndex,
+  readMemberState,
+  recoverGroup,
+  type StoredMemberState,
+} from '../../raft/index.js';
 import { removalOf } from '../../registry/index.js';
 import { NodeFileSystem } from '../../storage/disk/index.js';
 import { systemClock, systemCrc32, systemRandom } from '../../system/index.js';
@@ -11,6 +18,7 @@ import { METADATA_GROUP } from '../groups/director-groups.js';
 import { type ClusterRecord, NodeRecordStore } from '../node-record.js';
 import { openDiskStorage } from '../open-storage.js';
 import type { DirectorStorage } from '../storage.js';
+import { firstRevision } from './first-revision.js';
 
 export interface RecoveryOptions {
   /** Only reads the directory, for example in order to compare several survivors. Default: false. */
@@ -46,8 +54,9 @@ export interface RecoveredGroup {
 
 /**
  * Makes a stopped director the only voter of a cluster with a new id, after a majority of the directors is permanently
- * lost. It keeps all data in its directory, including revisions and leases. Directors of the former cluster are
- * rejected from then on; they have to be added again with empty directories. If a crash interrupts it, run it again.
+ * lost. It keeps all keys with their revisions, and the leases. New revisions exceed those that the lost directors have
+ * used, and the history is compacted. Directors of the former cluster are rejected from then on; they have to be added
+ * again with empty directories. If a crash interrupts it, run it again.
  *
  * @throws FlotillaError `FILE_UNUSABLE`, `DATA_DIR_LOCKED` while the director runs, `DATA_DIR_FOREIGN` when it never
  *   belonged to a cluster, `MEMBER_DATA_LOST`, `MEMBER_UNKNOWN`, `LOG_CORRUPT`, `SNAPSHOT_CORRUPT`, `DISK_FAILED`
@@ -62,33 +71,50 @@ export async function recoverCluster(dataDir: string, options: RecoveryOptions =
   const runtime = { clock: systemClock, random: systemRandom, logger };
   const storage = await openDiskStorage({ directory }, runtime, parseOptions({}).raft.persistence.segmentBytes);
   try {
-    const memory = await NodeRecordStore.read(storage.record);
-    const cluster = memory?.record.cluster;
-    if (memory === undefined || cluster === undefined) {
-      throw new FlotillaError(
-        'DATA_DIR_FOREIGN',
-        `${dataDir} never belonged to a cluster: there is nothing to recover`,
-      );
-    }
-    const found = await readGroups(storage, cluster);
-    const metadata = await replay(storage, found);
-    const lost = membersOf(found).filter((node) => node !== memory.record.node);
-    const clusterId = dryRun ? undefined : await takeOver(storage, memory, cluster, [...found.keys()], lost);
-    return {
-      director: memory.record.node,
-      formerClusterId: cluster.id,
-      clusterId,
-      lost,
-      groups: [...found].map(([group, { lastIndex, lastTerm, commit }]) => {
-        return { group, lastIndex, lastTerm, commitIndex: commit };
-      }),
-      revision: metadata.revision,
-      keys: metadata.keyCount,
-      lastWrite,
-    };
+    return { ...(await recoverStorage(storage, runtime, dryRun)), lastWrite };
   } finally {
     await storage.close();
   }
+}
+
+/** Like {@link recoverCluster}, for opened storage. */
+export async function recoverStorage(
+  storage: DirectorStorage,
+  { clock, random }: Pick<NodeRuntime, 'clock' | 'random'>,
+  dryRun = false,
+): Promise<Omit<RecoveryReport, 'lastWrite'>> {
+  const memory = await NodeRecordStore.read(storage.record);
+  const cluster = memory?.record.cluster;
+  if (memory === undefined || cluster === undefined) {
+    const message = 'the data directory never belonged to a cluster: there is nothing to recover';
+    throw new FlotillaError('DATA_DIR_FOREIGN', message);
+  }
+  const director = memory.record.node as NodeId;
+  const found = await readGroups(storage, cluster);
+  const metadata = await replay(storage, found);
+  const lost = membersOf(found).filter((node) => node !== director);
+  const groups = [...found].map(([group, { lastIndex, lastTerm, commit }]) => {
+    return { group, lastIndex, lastTerm, commitIndex: commit };
+  });
+  const { revision, keyCount: keys } = metadata;
+  const report = { director, formerClusterId: cluster.id, clusterId: undefined, lost, groups, revision, keys };
+  if (dryRun) return report;
+
+  // Clients must not be sent to the lost directors.
+  const removals = lost.map((node) =>
+    encodeRequest({ command: removalOf(node), origin: 'cluster', session: undefined }),
+  );
+  metadata.apply(0 as LogIndex, removals);
+  metadata.beginHistory(firstRevision([clock.wallMs()], metadata.revision));
+  const id = Buffer.from(random.bytes(CLUSTER_ID_BYTES)).toString('hex');
+  // Write the new id first. If the rest fails, the director has no quorum, but does not talk to the lost directors
+  // either.
+  await memory.write({ cluster: { ...cluster, id }, addresses: {} });
+  for (const group of found.keys()) {
+    const { store, snapshots } = await storage.group(group);
+    await recoverGroup(store, snapshots, director, group === METADATA_GROUP ? metadata : undefined);
+  }
+  return { ...report, clusterId: id };
 }
 
 async function readGroups(
@@ -114,29 +140,6 @@ async function replay(storage: DirectorStorage, found: ReadonlyMap<GroupId, Stor
     if (type === 'commands') machine.applyList(index, data, false);
   }
   return machine;
-}
-
-/** Returns the id of the new cluster. */
-async function takeOver(
-  storage: DirectorStorage,
-  memory: NodeRecordStore,
-  cluster: ClusterRecord,
-  groups: readonly GroupId[],
-  lost: readonly NodeId[],
-): Promise<string> {
-  const id = Buffer.from(systemRandom.bytes(CLUSTER_ID_BYTES)).toString('hex');
-  // Write the new id first. If the rest fails, the director has no quorum, but does not talk to the lost directors
-  // either.
-  await memory.write({ cluster: { ...cluster, id }, addresses: {} });
-  for (const group of groups) {
-    const { store, snapshots } = await storage.group(group);
-    // Clients must not be sent to the lost directors.
-    const commands = lost.map((node) => {
-      return encodeRequest({ command: removalOf(node), origin: 'cluster', session: undefined });
-    });
-    await recoverGroup(store, snapshots, memory.record.node as NodeId, group === METADATA_GROUP ? commands : []);
-  }
-  return id;
 }
 
 function membersOf(found: ReadonlyMap<GroupId, StoredMemberState>): NodeId[] {

@@ -19,7 +19,15 @@ import {
   type SessionStamp,
 } from '../protocol/command.js';
 import { decodeRequest } from '../protocol/command-decoder.js';
-import { JOB_KEYS, type KeyRange, type KeyValue, singleKey, withoutReserved } from '../protocol/key-value.js';
+import {
+  JOB_KEYS,
+  type KeyRange,
+  type KeyValue,
+  NO_VALUE,
+  RESERVED_PREFIX,
+  singleKey,
+  withoutReserved,
+} from '../protocol/key-value.js';
 import type { LeaseOwner } from '../protocol/lease-id.js';
 import { CommandRejection, rejectionOf, TooManyKeys, withRpcErrors } from '../protocol/rejection.js';
 import type { KvAnswer, RangeReply } from '../protocol/reply.js';
@@ -292,7 +300,35 @@ export class KvMachine implements StateMachine {
   watch(options: KvWatchOptions, wake: () => void, origin: KvRequest['origin'] = 'user'): KvWatch {
     if (origin === 'cluster') return this.hub.add(options, wake);
     const range = withoutReserved(options.range);
-    return this.hub.add({ ...options, range, skipsOwnKeys: skipsOwnKeys(range) }, wake);
+    const fromRevision = this.watchStart(options.fromRevision);
+    return this.hub.add({ ...options, range, fromRevision, skipsOwnKeys: skipsOwnKeys(range) }, wake);
+  }
+
+  /**
+   * The revision at which a user's watch from `fromRevision` starts. Revision 1 asks for all changes since the store was
+   * empty, and a history that began empty has them until its first compaction.
+   */
+  watchStart(fromRevision: number): number {
+    const { compactRevision } = this;
+    const isFromEmpty = fromRevision === 1 && this.get(BEGAN_EMPTY_KEY)?.modRevision === compactRevision;
+    return isFromEmpty ? compactRevision + 1 : fromRevision;
+  }
+
+  /**
+   * Skips to a higher revision, and compacts everything before it, so that whoever continues from a revision of an
+   * earlier history is told to read the state again. Keys keep their revisions. This is not a command: it prepares the
+   * snapshot from which a cluster starts.
+   */
+  beginHistory(revision: number): void {
+    const { store } = this.state;
+    if (store.revision === 0) {
+      store.revision = revision - 1;
+      this.state.put(BEGAN_EMPTY_KEY, NO_VALUE, 0);
+      store.commit();
+    }
+    store.revision = revision;
+    store.compact(revision);
+    store.reclaimSome(Number.POSITIVE_INFINITY);
   }
 
   mayUseReserve(command: Uint8Array): boolean {
@@ -516,6 +552,9 @@ function isReply(result: StoredReply | Steps<StoredReply>): result is StoredRepl
  * under load.
  */
 const RECLAIMED_PER_COMMAND = 4;
+
+/** Written at the first revision of a history that begins without data. Backups omit it. */
+const BEGAN_EMPTY_KEY = `${RESERVED_PREFIX}began-empty`;
 
 /** Initial size of the buffer for the replies of one entry. */
 const REPLIES_BYTES = 16 * 1024;

@@ -1,4 +1,4 @@
-import { encodeByteList, FlotillaError, type NodeId } from '../../base/index.js';
+import { FlotillaError, type NodeId } from '../../base/index.js';
 import { bootstrap, joining, reconcileStoredLog, restoreLog } from '../core/log/restore.js';
 import { type ClusterConfig, EMPTY_CONFIG } from '../core/membership/cluster-config.js';
 import { encodeConfig } from '../core/membership/config-codec.js';
@@ -108,25 +108,27 @@ export async function readMemberState(store: LogStore, snapshots: SnapshotStore)
  * This appends a configuration to the log. Unlike a change of members, no majority agrees to it, so the lost members
  * must never talk to this one again: give the cluster a new id first. Run it again after a crash that interrupted it.
  *
- * @param commands for the state machine, executed after everything in the log
+ * @param machine a state that replaces the log. It is stored as a snapshot with that configuration, so that both take
+ *   effect together
  * @throws FlotillaError as {@link readMemberState}; `MEMBER_UNKNOWN` when `node` is not a member
  */
 export async function recoverGroup(
   store: LogStore,
   snapshots: SnapshotStore,
   node: NodeId,
-  commands: readonly Uint8Array[],
+  machine?: Pick<StateMachine, 'snapshot'>,
 ): Promise<void> {
   await withMemberState(store, snapshots, async ({ state, hardState, replaced }) => {
     const self = state.config.members.find((member) => member.node === node);
     if (self === undefined) throw new FlotillaError('MEMBER_UNKNOWN', `director ${node} is not a member of this group`);
     const term = (Math.max(hardState.term, state.lastTerm) + 1) as Term;
-    const at = (offset: number) => (state.lastIndex + offset) as LogIndex;
+    const index = (state.lastIndex + 1) as LogIndex;
     const config = encodeConfig({ ...EMPTY_CONFIG, members: [self], voters: [self.id] });
-    const entries: LogEntry[] = [{ index: at(1), term, type: 'config', data: config }];
-    if (commands.length > 0) entries.push({ index: at(2), term, type: 'commands', data: encodeByteList(commands) });
+    const saved = machine && (await snapshots.save({ index, term, config }, machine.snapshot()));
+    const entries: LogEntry[] = saved === undefined ? [{ index, term, type: 'config', data: config }] : [];
+    const snapshot = saved?.meta ?? replaced;
     // The vote is unused: nobody else can ask for one in this term.
-    await store.append({ snapshot: replaced, entries, hardState: { ...hardState, term, vote: undefined } });
+    await store.append({ snapshot, entries, hardState: { ...hardState, term, vote: undefined } });
   });
 }
 

@@ -2,7 +2,7 @@ import { rm } from 'node:fs/promises';
 import { expect } from 'chai';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
 import { recoverCluster } from '../../../src/entries/admin.js';
-import { type Director, formatAddress } from '../../../src/index.js';
+import { type Director, formatAddress, type RpcError } from '../../../src/index.js';
 import { codeOf, Directors } from './directors.js';
 
 describe('the survivor of a lost majority', () => {
@@ -60,5 +60,22 @@ describe('the survivor of a lost majority', () => {
     const join = formatAddress(recovered.address);
     const added = await directors.start('d3', { listen: peers.d3, join }, directors.emptyDisk('d3'));
     expect(await added.metadata.get('more')).to.not.equal(undefined);
+  });
+
+  it('uses no revision again that the lost majority had used without it', async () => {
+    const { all, peers } = await three();
+    const [d1, d2, d3] = all as [Director, Director, Director];
+    await d2.metadata.put('key', 'known');
+    await d2.close();
+    const lost = await Promise.all(Array.from({ length: 100 }, () => d1.metadata.put('key', 'lost')));
+    const revision = Math.max(...lost.map((result) => result.revision));
+    await Promise.all([d1.close(), d3.close()]);
+
+    await recoverCluster(directors.dataDir('d2'));
+    const { metadata } = await directors.start('d2', { listen: peers.d2, peers });
+    expect((await metadata.get('key'))?.text()).to.equal('known');
+    expect((await metadata.put('key', 'new')).revision).to.be.greaterThan(revision);
+    const watch = metadata.watch('key', { fromRevision: revision + 1 });
+    expect(await watch.ready().catch((error: RpcError) => error.reason)).to.equal('KV_COMPACTED');
   });
 });

@@ -97,8 +97,10 @@ export class WatchReader {
   }
 
   private begin(heartbeatMs: number): WatchDelivery['message'] {
-    const { revision, compactRevision } = this.store.machine;
-    const { range, withPrevious, fromRevision = revision + 1 } = this.options.request;
+    const { machine } = this.store;
+    const { revision, compactRevision } = machine;
+    const { range, withPrevious, fromRevision: requested = revision + 1 } = this.options.request;
+    const fromRevision = machine.watchStart(requested);
     if (fromRevision <= compactRevision) return { type: 'compacted', oldestRevision: compactRevision + 1 };
     const onChange = (): void => {
       this.hasUnread = true;
