@@ -18,6 +18,7 @@ import { ClusterClient } from '../../../src/client/cluster-client.js';
 import type { WorkerRegistry } from '../../../src/client/index.js';
 import { checkOptions as checkClient } from '../../../src/client/options.js';
 import type { Options } from '../../../src/config/index.js';
+import { inParts, openBackup } from '../../../src/director/backup/backup.js';
 import { directorDependencies } from '../../../src/director/dependencies.js';
 import { Director } from '../../../src/director/director.js';
 import { checkOptions as checkDirector } from '../../../src/director/options.js';
@@ -106,6 +107,29 @@ export class SimulatedCluster {
   /** The next process of a killed founder that has a disk. Call its `begin` to start it. */
   restarted(number: number, count: number): Promise<Director> {
     return this.directorNode(number, count, undefined, [], this.storages.get(`d${number}`));
+  }
+
+  /**
+   * The only director `d1` of a new cluster that starts from a backup, in memory. Call its `begin` to start it.
+   * {@link restarted} still starts the original director.
+   */
+  async restored(backup: readonly Uint8Array[]): Promise<Director> {
+    const { checksum, snapshot } = openBackup(Buffer.concat(backup));
+    const initialState = async () => ({ checksum, chunks: () => inParts(snapshot), groups: new Map() });
+    const original = this.storages.get('d1');
+    const director = await this.directorNode(1, 1, undefined, [], { ...memoryStorage(), initialState });
+    if (original !== undefined) this.storages.set('d1', original);
+    return director;
+  }
+
+  /** Takes a backup for {@link restored}. */
+  async backup(operator: ClusterClient): Promise<Uint8Array[]> {
+    const chunks: Uint8Array[] = [];
+    const read = async (): Promise<void> => {
+      for await (const chunk of operator.admin.backup()) chunks.push(chunk);
+    };
+    await this.run(read());
+    return chunks;
   }
 
   /** A worker configured with director `d1`, or the one with the given number. */
@@ -239,7 +263,7 @@ export class SimulatedCluster {
 
   private storage(director: string): DirectorStorage {
     const { clock, random, segmentBytes } = this;
-    const memory = volatileStorage(() => ({ store: new MemoryLogStore(), snapshots: new MemorySnapshotStore() }));
+    const memory = memoryStorage();
     if (segmentBytes === undefined) return memory;
     const disk = this.disks.get(director) ?? new SimulatedDisk({ clock, random, latencyMs: () => 0.2 });
     this.disks.set(director, disk);
@@ -277,6 +301,10 @@ export class SimulatedCluster {
     this.processes.set(endpoint, process);
     return { identity, endpoint, bulkEndpoint: undefined, clock: process, random: this.random, logger: this.logger };
   }
+}
+
+function memoryStorage(): DirectorStorage {
+  return volatileStorage(() => ({ store: new MemoryLogStore(), snapshots: new MemorySnapshotStore() }));
 }
 
 /** The metadata as a director sees it. */
