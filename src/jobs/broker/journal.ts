@@ -23,7 +23,7 @@ import {
   type TxnStep,
 } from '../../metadata/index.js';
 import { queueMicrotask } from '../../system/index.js';
-import { JOBS_FORMAT, RESTORED_KEY } from './record.js';
+import { JOBS_FORMAT } from './record.js';
 
 /** A value, or `undefined` for a deletion. */
 export type Write = readonly [key: string, value: Uint8Array | undefined];
@@ -68,17 +68,17 @@ export class Journal {
     await this.commit([stepOf([JOB_KEYS.leader, Uint8Array.of(JOBS_FORMAT)])]);
     this.ending.signal.throwIfAborted();
     this.epoch = this.stored(JOB_KEYS.leader)?.modRevision ?? 0;
-    const restored = this.stored(RESTORED_KEY)?.value;
+    const restored = this.stored(JOB_KEYS.restored)?.value;
     if (restored !== undefined) this.restoredAtMs = Number(Buffer.from(restored).toString());
     else if (before !== undefined) this.restoredAtMs = Math.floor(this.clock.wallMs());
     await this.probe();
-    if (this.restoredAtMs !== 0) this.restoredRevision = this.stored(RESTORED_KEY)?.createRevision ?? this.epoch;
+    if (this.restoredAtMs !== 0) this.restoredRevision = this.stored(JOB_KEYS.restored)?.createRevision ?? this.epoch;
   }
 
   /** Tries a write, so that the successor of a broker that has failed on a full disk does not fail too. */
   async probe(): Promise<void> {
     try {
-      await this.commit([stepOf([RESTORED_KEY, Buffer.from(String(this.restoredAtMs))])]);
+      await this.commit([stepOf([JOB_KEYS.restored, Buffer.from(String(this.restoredAtMs))])]);
       this.outOfSpace = undefined;
     } catch (thrown) {
       const error = RpcError.from(thrown);

@@ -58,7 +58,10 @@ export function cancelled(record: JobRecord, why: string, wallMs: number): Parti
 }
 
 export function interruptedByRestore(wallMs: number): Partial<JobRecord> {
-  return interrupted('the job may have run since the backup, and the method is not idempotent', wallMs);
+  return interrupted(
+    'the job may have run since the backup or before the recovery, and the method is not idempotent',
+    wallMs,
+  );
 }
 
 export function errorOf(reason: RpcReason, message: string, maybeExecuted = true): JobError {

@@ -9,8 +9,8 @@
  * - `jobs/s/METHOD/ID`: a record with the claim of a cancelled job, until its worker has stopped the attempt.
  * - `jobs/h/METHOD/STAMP/SHARER`: a further parent of a job, or a client that may read it; see `family-store.ts`.
  * - `jobs/p/METHOD/STAMP`: a deleted parent whose children are still kept.
- * - `jobs-restored`: when this cluster took over jobs from a backup, as decimal text, or 0. Backups omit it, which is how
- *   the first leader after a restore recognizes one.
+ * - `jobs-restored`: when this cluster took over jobs from a backup, as decimal text, or 0. Backups omit it and a recovery
+ *   deletes it, which is how the first leader of the new cluster recognizes either.
  */
 import type { PeerIdentity } from '../../base/index.js';
 import { JOB_KEYS, keyOfText } from '../../metadata/index.js';
@@ -127,7 +127,6 @@ export interface StoredRestart {
 }
 
 export const JOBS_FORMAT = 1;
-export const RESTORED_KEY = `${JOB_KEYS.from.slice(0, -1)}-restored`;
 export const SETTINGS_PREFIX = `${JOB_KEYS.from}methods/`;
 export const RECORD_PREFIX = `${JOB_KEYS.from}j/`;
 export const STOPPING_PREFIX = `${JOB_KEYS.from}s/`;

@@ -30,8 +30,15 @@ export interface KeyRange {
 /** Keys with this prefix hold the cluster's own records. Users can neither read nor write them. */
 export const RESERVED_PREFIX = '\u0000';
 
-/** The reserved keys of durable jobs. Every write to them compares `leader` first. */
-export const JOB_KEYS = { from: '\u0000jobs/', to: '\u0000jobs0', leader: '\u0000jobs/leader' };
+/**
+ * The reserved keys of durable jobs. Every write to them compares `leader` first. Backups omit `restored`, and a recovery deletes it.
+ */
+export const JOB_KEYS = {
+  from: '\u0000jobs/',
+  to: '\u0000jobs0',
+  leader: '\u0000jobs/leader',
+  restored: '\u0000jobs-restored',
+};
 
 /** All keys that users may have. */
 export const ALL_KEYS: KeyRange = { from: '\u0001', to: undefined };
