@@ -2,7 +2,7 @@ import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FlotillaError, type Logger, type NodeId, silentLogger } from '../../base/index.js';
 import { parseOptions } from '../../config/index.js';
-import { encodeRequest, KvMachine } from '../../metadata/index.js';
+import { encodeRequest, JOB_KEYS, KvMachine, singleKey } from '../../metadata/index.js';
 import type { NodeRuntime } from '../../node/index.js';
 import {
   type GroupId,
@@ -100,11 +100,11 @@ export async function recoverStorage(
   const report = { director, formerClusterId: cluster.id, clusterId: undefined, lost, groups, revision, keys };
   if (dryRun) return report;
 
-  // Clients must not be sent to the lost directors.
-  const removals = lost.map((node) =>
-    encodeRequest({ command: removalOf(node), origin: 'cluster', session: undefined }),
-  );
-  metadata.apply(0 as LogIndex, removals);
+  // Clients must not be sent to the lost directors, and these may have run jobs that are still waiting here.
+  const markJobsRestored = { type: 'delete', range: singleKey(JOB_KEYS.restored), returnPrevious: false } as const;
+  for (const command of [...lost.map(removalOf), markJobsRestored]) {
+    metadata.apply(0 as LogIndex, [encodeRequest({ command, origin: 'cluster', session: undefined })]);
+  }
   metadata.beginHistory(firstRevision([clock.wallMs()], metadata.revision));
   const id = Buffer.from(random.bytes(CLUSTER_ID_BYTES)).toString('hex');
   // Write the new id first. If the rest fails, the director has no quorum, but does not talk to the lost directors
