@@ -140,8 +140,8 @@ function textField(value: unknown, name: string): string {
 
 /** What follows the words of `schemaMismatch`. */
 const QUOTED_VALUE = /(?<=does not match its schema): .*/s;
-/** A password may contain an unescaped `@`. */
-const URL_CREDENTIALS = /(?<=:\/\/)[^\s/]+(?=@)/g;
+/** A password may contain an unescaped `@` or `/`. A port followed by a path with an `@` looks the same, and is masked too. */
+const URL_CREDENTIALS = /(?<=:\/\/)(?:[^\s/:]*:(?:(?!:\/\/)\S){0,4096}|[^\s/]+)(?=@)/g;
 /** A step of a path that `formatPath` has written. */
 const QUOTED_KEY = /\["(?:[^"\\]|\\.)*"\]/g;
 const REASONS_WITH_PATH = ['INPUT_INVALID', 'OUTPUT_INVALID', 'MESSAGE_TOO_LARGE'];
