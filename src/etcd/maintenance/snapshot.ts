@@ -115,13 +115,14 @@ async function entriesAt(context: EtcdContext, revision: number, caller: Request
   return entries;
 }
 
-/** A snapshot may serve as a backup, so it has Flotilla's own keys if the user may read them. The protocol cannot report an omission. */
+/** A snapshot may serve as a backup, so it must have Flotilla's own keys, if there are any. */
 function rangesFor({ host }: EtcdContext, user: MetadataUser): readonly KeyRange[] {
   const own = prefixRange(OWN_PREFIX);
   const permission = `read:${OWN_PREFIX}*`;
   if (user.may(permission)) return [ALL_KEYS, own];
   if (host.store.machine.countKeys(own, 0, 0).found > 0) {
-    host.logger.warn({ client: user.id, permission }, 'an etcd snapshot omits actors, schedules and locks');
+    const message = `flotilla: the snapshot would omit actors, schedules or locks; grant the permission ${permission}`;
+    throw new GrpcError(STATUS.permissionDenied, message);
   }
   return [ALL_KEYS];
 }

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { ClusterClient, type Director, formatAddress, silentLogger } from '../../../src/index.js';
+import { ClusterClient, type Director, formatAddress } from '../../../src/index.js';
 import { pemFor } from '../transport/quic/support.js';
 import type { EtcdClient } from './etcd-client.js';
 import { startGateway } from './gateway.js';
@@ -7,15 +7,12 @@ import { startGateway } from './gateway.js';
 describe('etcd: Flotilla’s own keys', () => {
   const denied = '7 etcdserver: permission denied';
   const key = (text: string): Buffer => Buffer.from(text);
-  const warnings: unknown[] = [];
   let director: Director;
   let client: EtcdClient;
   let close: () => Promise<void>;
 
   before(async () => {
-    ({ director, client, close } = await startGateway({
-      logger: { ...silentLogger, warn: (_fields, message) => warnings.push(message) },
-    }));
+    ({ director, client, close } = await startGateway());
   });
 
   after(() => close());
@@ -53,17 +50,16 @@ describe('etcd: Flotilla’s own keys', () => {
     expect(replies.filter(({ succeeded }) => succeeded)).to.have.length(1);
   });
 
-  it('are in the snapshot of a user who may read them, and otherwise their omission is logged', async () => {
+  it('are in the snapshot of a user who may read them, and fail that of another user', async () => {
     async function snapshot(): Promise<string> {
       const parts: { blob: Buffer }[] = await client.stream('Maintenance.Snapshot').toArray();
       return Buffer.concat(parts.map(({ blob }) => blob)).toString('latin1');
     }
-    await director.metadata.put('flotilla/actors/cart/state/2', 'balance of ann');
+    await director.metadata.delete({ prefix: 'flotilla/' });
     await director.metadata.put('shop', 'prices');
-    expect(await snapshot())
-      .to.include('prices')
-      .and.not.include('balance of ann');
-    expect(warnings).to.include('an etcd snapshot omits actors, schedules and locks');
+    expect(await snapshot()).to.include('prices');
+    await director.metadata.put('flotilla/actors/cart/state/2', 'balance of ann');
+    expect(await snapshot().catch(String)).to.match(/PERMISSION_DENIED.*grant the permission read:flotilla\/\*/);
     const tls = await pemFor('client', 'operator');
     await using operator = await ClusterClient.connect({ tls, directors: formatAddress(director.address) });
     await operator.admin.setAccess('client:etcd', ['read:*', 'read:flotilla/*']);
