@@ -31,6 +31,7 @@ import { RaftService, type ReplicatedGroup } from '../raft/index.js';
 import { RegistryService, type WorkerRecord } from '../registry/index.js';
 import { type Implementation, lateImplementation, RpcServer } from '../rpc/index.js';
 import { ClusterFormation } from './bootstrap/cluster-formation.js';
+import { newDataId } from './bootstrap/first-revision.js';
 import { type ClusterHandlersDependencies, implementCluster, membersOf, statusOf } from './cluster-handlers.js';
 import { ClusterRuntime } from './cluster-runtime.js';
 import { type DirectorHttp, openDirectorHttp } from './dashboard/endpoint.js';
@@ -321,8 +322,7 @@ export class Director implements AsyncDisposable {
 
   private async enterCluster(): Promise<void> {
     const { runtime, node, storage, raft } = this.deps;
-    const newDataId = () => Buffer.from(runtime.random.bytes(16)).toString('hex');
-    const memory = await NodeRecordStore.open(storage.record, node, newDataId);
+    const memory = await NodeRecordStore.open(storage.record, node, () => newDataId(runtime));
     const isNew = memory.record.cluster === undefined;
     this.entry = new ClusterFormation({
       ...this.deps,

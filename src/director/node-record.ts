@@ -14,6 +14,11 @@ const recordSchema = v.object({
   version: v.literal(1),
   node: v.string(),
   dataId: v.string(),
+  /**
+   * The whole data id, while `dataId` lacks its time: until the director belongs to a cluster. A version that does not
+   * derive the first revision from that time must not present it to the other founders.
+   */
+  timedDataId: v.optional(v.string()),
   cluster: v.optional(clusterSchema),
   /** The last known addresses of the directors, by node. */
   addresses: v.record(v.string(), v.string()),
@@ -76,7 +81,9 @@ export class NodeRecordStore {
 
   async write(change: Partial<Pick<NodeRecord, 'cluster' | 'addresses' | 'release'>>): Promise<void> {
     this.current = { ...this.current, ...change };
-    await this.file.write(this.current);
+    const { dataId, cluster } = this.current;
+    const untimed = { dataId: dataId.split('.')[0], timedDataId: dataId };
+    await this.file.write(cluster === undefined ? { ...this.current, ...untimed } : this.current);
   }
 }
 
@@ -89,7 +96,10 @@ function withRelease(error: unknown, { release }: NodeRecord): unknown {
 
 function parseRecord(found: unknown): NodeRecord {
   const parsed = v.safeParse(recordSchema, found);
-  if (parsed.success) return parsed.output;
+  if (parsed.success) {
+    const { timedDataId, ...record } = parsed.output;
+    return { ...record, dataId: timedDataId ?? record.dataId };
+  }
   const { version, release } = (found ?? {}) as Readonly<Record<string, unknown>>;
   if (typeof version === 'number' && version !== 1) {
     throw unsupportedFormat('node.json', version, 1, typeof release === 'string' ? release : undefined);

@@ -14,6 +14,7 @@ import {
   RpcError,
   type SocketAddress,
 } from '../../base/index.js';
+import type { KvMachine } from '../../metadata/index.js';
 import type { NodeRuntime } from '../../node/index.js';
 import { DirectorLocator } from '../../registry/index.js';
 import { type ChannelPool, methodRef } from '../../rpc/index.js';
@@ -21,8 +22,10 @@ import { bootstrapGroups, type GroupsDependencies, METADATA_GROUP, prepareGroups
 import { askDirector } from '../members/director-search.js';
 import type { ClusterRecord, NodeRecordStore } from '../node-record.js';
 import { ClusterBootstrap, clusterIdOf } from './cluster-bootstrap.js';
+import { beginFirstHistory } from './first-revision.js';
 
-export interface ClusterFormationDependencies extends Pick<GroupsDependencies, 'storage' | 'machine' | 'userGroups'> {
+export interface ClusterFormationDependencies extends Pick<GroupsDependencies, 'storage' | 'userGroups'> {
+  readonly machine: KvMachine;
   readonly runtime: Pick<NodeRuntime, 'clock' | 'random' | 'logger' | 'resolve'>;
   readonly node: NodeId;
   /** The address at which other nodes reach this director. */
@@ -88,6 +91,7 @@ export class ClusterFormation {
     const founders = await this.bootstrapping.run();
     const nodes = Object.keys(founders).sort() as NodeId[];
     if (initial !== undefined) await machine.restore(initial.chunks());
+    beginFirstHistory(machine, founders);
     const ids = await bootstrapGroups(this.deps, nodes, initial?.groups);
     const missing = initial === undefined ? [] : ids.filter((id) => id !== METADATA_GROUP && !initial.groups.has(id));
     if (missing.length > 0)
