@@ -10,7 +10,7 @@ import {
   setLivenessTimer,
   type Timer,
 } from '../../base/index.js';
-import type { CallOptions, Carrier, ChannelPool, MethodRef } from '../../rpc/index.js';
+import { type CallOptions, type Carrier, type ChannelPool, type MethodRef, watchAnswer } from '../../rpc/index.js';
 import type { DirectorLocator } from './director-locator.js';
 import { anyDirectorAt } from './director-probe-race.js';
 
@@ -142,14 +142,18 @@ export class HedgedCall {
     );
     if (hasRequest || this.ended.signal.aborted) return;
     const attempt: Attempt = { director, carrier: undefined };
+    const isHedge = this.inFlight.size > 0 || this.firstError !== undefined;
     this.inFlight.add(attempt);
     const sentMs = clock.nowMs();
     const onCarrier = (used: Carrier): void => {
       attempt.carrier = used;
     };
     const options = { ...CALL_OPTIONS, signal: this.ended.signal, onCarrier };
+    let watch: Pick<Timer, 'cancel'> | undefined;
     try {
       const reply = await channels.use(anyDirectorAt(director), (channel) => {
+        // An unused connection may lead to a process that is long gone, and a search could notice that too late for the lease.
+        if (isHedge && channel.state === 'ready') watch = watchAnswer(channel, clock);
         channel.connect(); // The channel's backoff may be longer than the lease.
         return channel.unary(this.request.method, this.request.input, options);
       });
@@ -157,7 +161,12 @@ export class HedgedCall {
       this.outcome.resolve({ reply, director, carrier: attempt.carrier, sentMs });
     } catch (thrown) {
       this.inFlight.delete(attempt);
-      this.onFailure(RpcError.from(thrown));
+      const error = RpcError.from(thrown);
+      const isReplaced = error.reason === 'CONNECTION_LOST' && channels.isConnected(anyDirectorAt(director));
+      if (isReplaced) void this.ask(director);
+      else this.onFailure(error);
+    } finally {
+      watch?.cancel();
     }
   }
 

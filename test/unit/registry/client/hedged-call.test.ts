@@ -7,6 +7,7 @@ import { ChannelPool, defineService, implement, methodRef, unary } from '../../.
 import { createMemoryNetwork, SimulatedClock, SimulatedProcess, testIdentity } from '../../../../src/testing/index.js';
 
 const GONE = { host: '10.0.0.1', port: 1 };
+const RESTARTED = { host: '10.0.0.3', port: 1 };
 const LEADERLESS = { host: '10.0.0.2', port: 1 };
 
 describe('a hedged request of a worker', () => {
@@ -49,6 +50,42 @@ describe('a hedged request of a worker', () => {
     await clock.advance(electedMs + 600);
     expect(reply).to.equal('renewed');
   });
+
+  for (const first of ['silent', 'refusing'] as const) {
+    it(`replaces an unused connection to a restarted director without a search, after a ${first} director`, async () => {
+      const clock = new SimulatedClock();
+      const network = createMemoryNetwork({ clock, latencyMs: 1, resets: false });
+      const common = { clock, random: new Prng('restarted'), logger: silentLogger };
+      const Leases = defineService(RegistryService.name, { renew: unary<null, string>() });
+      const start = (address: SocketAddress, renew: () => string | Promise<string>) => {
+        const identity = testIdentity('director', 'd1');
+        const endpoint = network.createEndpoint({ identity, address });
+        const server = new RpcServer({ ...common, identity, services: [implement(Leases, { renew })] });
+        endpoint.listen((connection) => server.accept(connection));
+        return endpoint;
+      };
+      const identity = testIdentity('worker', 'w1');
+      const endpoint = network.createEndpoint({ identity, address: { host: '10.0.0.9', port: 1 } });
+      const channels = new ChannelPool((target) => new RpcChannel({ ...common, identity, endpoint, target }), clock);
+      const refusal = RpcError.of('DRAINING', 'the director is draining');
+      start(GONE, () => (first === 'silent' ? new Promise(() => undefined) : Promise.reject(refusal)));
+      const former = start(RESTARTED, () => 'former');
+      channels.acquire({ address: RESTARTED, role: 'director', id: undefined }).channel.connect();
+      await clock.advance(2_000);
+      former.vanish();
+      start(RESTARTED, () => 'renewed');
+      const { signal } = new AbortController();
+      const method = methodRef(Leases, 'renew');
+      const request = { method, input: null, candidates: [GONE, RESTARTED], hedgeMs: 750, searchMs: 10_000, signal };
+      let reply: unknown;
+      const directors = { find: () => new Promise(() => undefined) };
+      void new HedgedCall({ clock, channels, directors } as never, request).run().then((answer) => {
+        reply = answer.reply;
+      });
+      await clock.advance(2 * request.hedgeMs);
+      expect(reply).to.equal('renewed');
+    });
+  }
 
   it('is not repeated when the director does not know the lease', async () => {
     const clock = new SimulatedClock();
