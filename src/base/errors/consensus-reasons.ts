@@ -46,13 +46,14 @@ export const CONSENSUS_REASONS = {
     code: 'FAILED_PRECONDITION',
     ...TRANSIENT_REJECTION,
     meaning:
-      'another membership change or a leadership transfer is running, the leader was just elected, or the target of a transfer does not answer',
+      'another membership change or a leadership transfer is running, the leader was just elected, or the target of a transfer has not taken over in time',
     remedy: 'retry shortly',
   },
   MEMBERSHIP_INVALID: {
     code: 'INVALID_ARGUMENT',
     ...FINAL_REJECTION,
-    meaning: 'a member is unknown, listed twice or has the wrong role, or no majority of running voters would remain',
+    meaning:
+      'a member is unknown, listed twice or has the wrong role, the target of a transfer does not answer, or no majority of running voters would remain',
     remedy: 'check the members with `flotilla status`',
   },
   MEMBER_NOT_CAUGHT_UP: {

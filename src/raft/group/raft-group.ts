@@ -33,7 +33,7 @@ import { LeadershipTracker } from './leadership-tracker.js';
 import type { GroupInbox, HandoverNote } from './network.js';
 import type { RaftGroupParts } from './parts.js';
 import { CommandRouter } from './proposals/command-router.js';
-import { requireRunningMajority, type VoterRisk } from './running-majority.js';
+import { awaitAnswers, requireRunningMajority, type VoterRisk } from './running-majority.js';
 
 /**
  * One member of one Raft group: the core with its disk, network, timers and state machine.
@@ -232,11 +232,15 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
     const member = engine.members.voterOn(to);
     if (member === undefined)
       throw RpcError.of('MEMBERSHIP_INVALID', `director ${to} is not a voter; promote it first`);
-    // Writes wait during a transfer, so a caller that retries one to a stopped director would block them all the time.
+    const deadlineMs = this.deadline(timeoutMs);
+    // Writes wait during a transfer, so none begins before its target has answered.
     const activeMs = this.status().peers.find(({ id }) => id === member)?.activeMs ?? 0;
-    if (engine.nowMs() - activeMs >= engine.options.raft.electionTimeoutMs)
-      throw RpcError.of('MEMBERSHIP_BUSY', `director ${to} does not answer: start it, or choose another voter`);
-    await engine.membership.transfer(member, this.deadline(timeoutMs), `${askedBy} requested it`);
+    if (engine.nowMs() - activeMs >= engine.options.raft.electionTimeoutMs) {
+      await awaitAnswers(engine, this.parts.clock, deadlineMs - engine.nowMs(), (hasAnswered) =>
+        hasAnswered(member) ? undefined : `director ${to} does not answer: start it, or choose another voter`,
+      );
+    }
+    await this.running().membership.transfer(member, deadlineMs, `${askedBy} requested it`);
   }
 
   /** Starts an election immediately, unless a leader is known; see `RaftCore.campaign`. */

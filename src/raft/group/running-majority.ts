@@ -16,8 +16,7 @@ export type VoterRisk =
  * Resolves when a majority of the voters would still be running after `risk`. If d3 of three voters is down, removing d2
  * leaves d1 and d3, and the group could not even commit the change that undoes it.
  *
- * A voter counts as running once it has answered a heartbeat that was sent after this call, unless its disk is full. The
- * leader waits for slow and starting voters as long as it ever waits for a quorum.
+ * A voter counts as running once it has answered a heartbeat that was sent after this call, unless its disk is full.
  *
  * @throws RpcError `MEMBERSHIP_INVALID` without such a majority; the error with which the leader would reject the changes
  */
@@ -27,32 +26,49 @@ export async function requireRunningMajority(
   risk: VoterRisk,
   timeoutMs: number,
 ): Promise<void> {
-  const { core, options } = engine;
-  const waitMsMax = (1 + EXTRA_ELECTIONS_MAX) * options.raft.electionTimeoutMs;
-  const untilMs = clock.nowMs() + Math.min(waitMsMax, WAIT_SHARE * timeoutMs);
+  const { core } = engine;
   const disconnected = 'disconnected' in risk ? risk.disconnected : undefined;
   const isStopping = (node: NodeId): boolean =>
     'staying' in risk && node !== disconnected && !risk.staying.includes(node);
-  const hasAnswered = core.probe(clock.nowMs());
-  engine.wake();
-  while (engine.ended === undefined) {
-    const { role, peers } = core.status();
-    if (role !== 'leader') throw configError('PROPOSAL_NOT_LEADER');
+  await awaitAnswers(engine, clock, timeoutMs, (hasAnswered) => {
+    const { peers } = core.status();
     const config = 'changes' in risk ? core.planConfig(risk.changes) : engine.members.config;
     if (typeof config === 'string') throw configError(config);
     const voters = config.members.filter(({ id }) => config.voters.includes(id));
     const silent = voters.filter(({ id, node }) => !hasAnswered(id) || isStopping(node)).map(({ node }) => node);
     const isFull = (id: MemberId): boolean => peers.find((peer) => peer.id === id)?.spaceLevel === SPACE_LEVEL.NONE;
     const full = voters.filter(({ id }) => isFull(id)).map(({ node }) => node);
-    if (failuresSurvived(voters, ({ node }) => ![...silent, ...full, disconnected].includes(node)) >= 0) return;
-    if (clock.nowMs() >= untilMs) throw noMajority(remedyFor(silent, full, disconnected));
+    const isEnough = failuresSurvived(voters, ({ node }) => ![...silent, ...full, disconnected].includes(node)) >= 0;
+    if (isEnough) return undefined;
+    return `this would leave no majority of running voters; ${remedyFor(silent, full, disconnected)}`;
+  });
+}
+
+/**
+ * Sends the members a heartbeat, and waits until `obstacle` finds none. The leader waits for slow and starting members as long
+ * as it ever waits for a quorum.
+ *
+ * @throws RpcError `MEMBERSHIP_INVALID` with the last obstacle as its message; `NOT_LEADER`
+ */
+export async function awaitAnswers(
+  engine: GroupEngine,
+  clock: Clock,
+  timeoutMs: number,
+  obstacle: (hasAnswered: (member: MemberId) => boolean) => string | undefined,
+): Promise<void> {
+  const { core, options } = engine;
+  const waitMsMax = (1 + EXTRA_ELECTIONS_MAX) * options.raft.electionTimeoutMs;
+  const untilMs = clock.nowMs() + Math.min(waitMsMax, WAIT_SHARE * timeoutMs);
+  const hasAnswered = core.probe(clock.nowMs());
+  engine.wake();
+  while (engine.ended === undefined) {
+    if (core.status().role !== 'leader') throw configError('PROPOSAL_NOT_LEADER');
+    const message = obstacle(hasAnswered);
+    if (message === undefined) return;
+    if (clock.nowMs() >= untilMs) throw RpcError.of('MEMBERSHIP_INVALID', message);
     await pause(clock, POLL_MS);
   }
   throw engine.ended;
-}
-
-function noMajority(remedy: string): RpcError {
-  return RpcError.of('MEMBERSHIP_INVALID', `this would leave no majority of running voters; ${remedy}`);
 }
 
 function remedyFor(silent: readonly NodeId[], full: readonly NodeId[], disconnected: NodeId | undefined): string {

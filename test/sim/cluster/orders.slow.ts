@@ -51,6 +51,20 @@ describe('admin requests, in virtual time', () => {
     });
   }
 
+  it('to lead fail long before their timeout if the director is down, but wait for one that is briefly paused', async () => {
+    const { cluster, directors, operator } = await started('dead heir');
+    const [paused, dead] = directors.filter((director) => !isLeading(director)) as [Director, Director];
+    cluster.pause(paused);
+    await cluster.clock.advance(1_000);
+    const transfer = operator.admin.transferLeadership(paused.id);
+    await cluster.clock.advance(1_000);
+    cluster.resume(paused);
+    await cluster.run(transfer);
+    cluster.kill(dead);
+    const error = await cluster.run(operator.admin.transferLeadership(dead.id).catch(String), 6_000);
+    expect(error).to.include(`director ${dead.id} does not answer`);
+  });
+
   it('can be retried, and then report that nothing changed', async () => {
     const { cluster, operator } = await started('again');
     const { admin } = operator;

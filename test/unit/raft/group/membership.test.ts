@@ -211,7 +211,7 @@ describe('raft/group: membership', () => {
     await cluster.clock.advance(2 * ELECTION_TIMEOUT_MS);
     const transfer = reasonOf(leader.group.transferLeadership(down.node));
     await cluster.run(leader.group.propose(bytes('a'), { timeoutMs: ELECTION_TIMEOUT_MS / 2 }));
-    expect(await cluster.run(transfer)).to.equal('MEMBERSHIP_BUSY');
+    expect(await cluster.run(transfer)).to.equal('MEMBERSHIP_INVALID');
   });
 
   it('a transfer resolves when the other one leads, and commands proposed meanwhile are executed by it', async () => {
