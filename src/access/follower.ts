@@ -24,7 +24,7 @@ export interface AccessFollowerDependencies {
   /** The director that this node uses for other things, so that they share a connection. `undefined` before the first. */
   readonly director: () => SocketAddress | undefined;
   /** The channels to the directors. Others may use them too, and their owner closes them. */
-  readonly channels: ChannelPool;
+  readonly channels: Pick<ChannelPool, 'acquire'>;
   /** Backoff between attempts while no director can be reached. */
   readonly reconnect: BackoffOptions;
   /** Are notified of each state and of each lost director, and closed with the follower. Default: the rules never expire. @internal */

@@ -2,7 +2,8 @@ import { AccessControl, AccessFollower } from '../access/index.js';
 import { DirectorClient } from '../admin/index.js';
 import { LIMITS, Quota, type SocketAddress } from '../base/index.js';
 import { type ClientSettings, classTimeoutsMs } from '../config/index.js';
-import { LeaderRoute, Metadata, RemoteBackend } from '../metadata/index.js';
+import { anyDirectorAt, Directors, type DirectorsDependencies } from '../discovery/index.js';
+import { Metadata, RemoteBackend } from '../metadata/index.js';
 import { channelOpener, closeSockets, commonMetrics, type NodeRuntime } from '../node/index.js';
 import type { Metric } from '../observability/index.js';
 import {
@@ -41,7 +42,8 @@ export interface CommonParts {
     ClientSettings,
     'balancing' | 'network' | 'outlier' | 'reconnect' | 'retry' | 'rpc' | 'transport'
   >;
-  readonly directors: readonly SocketAddress[];
+  /** The seeds, or the view of the node that the client belongs to, which that node closes. */
+  readonly directors: readonly SocketAddress[] | Directors;
   readonly open: (target: ChannelTarget) => NodeChannel;
   /** Replaces the strategy that `settings.balancing` names. */
   readonly strategy: Strategy | undefined;
@@ -52,9 +54,14 @@ export interface CommonParts {
   /** Counts the application's active `registry.watch()` loops. */
   readonly watches?: { count: number } | undefined;
   /** Further options of the registry watcher. @internal */
-  readonly watching?: Pick<RegistryWatcherDependencies, 'directorsOnly' | 'gossipedDirectors' | 'onDenied'> | undefined;
+  readonly watching?: Pick<RegistryWatcherDependencies, 'directorsOnly' | 'onDenied'> | undefined;
   /** Closes the sockets. */
   readonly dispose: () => Promise<void>;
+}
+
+/** The dependencies of a client that does not belong to a director or worker. */
+export interface StandaloneParts extends CommonParts {
+  readonly directors: readonly SocketAddress[];
 }
 
 export interface AssembleClientOptions extends CommonParts {
@@ -74,8 +81,6 @@ export interface ClusterClientDependencies {
   readonly accessFollower?: AccessFollower | undefined;
   readonly interceptors: readonly ClientInterceptor<ClusterCallOptions>[];
   readonly measure: () => readonly Metric[];
-  /** Returns the route to the leader, which is created at its first use. @internal */
-  readonly route: () => LeaderRoute;
   /** Creates the metadata client. Called when it is first used. */
   readonly openMetadata: () => Metadata;
   /** Closes the sockets. */
@@ -86,7 +91,7 @@ export interface ClusterClientDependencies {
 export function commonParts(
   { settings, directors, strategy }: CheckedClientOptions,
   runtime: NodeRuntime,
-): CommonParts {
+): StandaloneParts {
   const open = channelOpener(runtime, settings);
   const dispose = () => closeSockets(runtime, 'closed by the client');
   const access = new AccessControl();
@@ -99,14 +104,10 @@ export function commonParts(
 export function assembleClient(
   options: AssembleClientOptions,
 ): ClusterClientDependencies & { readonly table: WorkerTable } {
-  const { runtime, settings, open } = options;
+  const { runtime, settings } = options;
   const { clock, random } = runtime;
   const table = new WorkerTable();
-  // The registry, metadata and admin clients share one pool of director connections.
-  const channels = new ChannelPool(open, clock);
-  const { watcher, accessFollower } = directorWatches(options, channels, table, () =>
-    workersToAsk(table, workers.list()),
-  );
+  const { watcher, accessFollower } = directorWatches(options, table, () => workersToAsk(table, workers.list()));
   const reporter = new ClientReporter(watcher, clock);
   const waiting = new WaitingCalls(clock);
   const reserve: Reserve<RemoteWorker> = { seek: (route, subset) => workers.seek(route, subset) };
@@ -156,8 +157,7 @@ export function assembleClient(
   const onShed = (): void => {
     env.counters.callsShed += 1;
   };
-  const { route, openMetadata } = leaderAccess(options, () => watcher.directors.list(), channels, onShed);
-  const dispose = disposerOf(channels, options);
+  const dispose = disposerOf(watcher.directors, options);
   const { interceptors, measure = () => [] } = options;
   return {
     table,
@@ -166,8 +166,7 @@ export function assembleClient(
     watcher,
     accessFollower,
     measure,
-    route,
-    openMetadata,
+    openMetadata: () => openMetadata(options, watcher.directors, onShed),
     interceptors,
     dispose,
   };
@@ -211,24 +210,37 @@ function workerSet(
  */
 function directorWatches(
   parts: CommonParts,
-  channels: ChannelPool,
   table: WorkerTable,
   workers: () => readonly WorkerRecord[],
 ): Pick<ClusterClientDependencies, 'watcher' | 'accessFollower'> {
-  const { runtime, settings, directors, watching } = parts;
-  const accessFollower = accessFollowerOf(parts, channels, () => watcher.directors.current);
-  const watcher: RegistryWatcher = new RegistryWatcher({
-    onFound: accessFollower?.onDirectorFound.bind(accessFollower),
-    onDenied: accessFollower?.onDenied.bind(accessFollower),
+  const { runtime, settings, watching } = parts;
+  const directors = directorsOf(parts, { workers, onFound: (address) => accessFollower?.onDirectorFound(address) });
+  const accessFollower = accessFollowerOf(parts, directors.channels, () => directors.current);
+  const onDenied = accessFollower?.onDenied.bind(accessFollower);
+  const watcher = new RegistryWatcher({
+    onDenied,
     ...runtime,
     ...watching,
     directors,
-    channels,
     table,
     reconnect: settings.reconnect,
-    workers,
   });
   return { watcher, accessFollower };
+}
+
+function directorsOf(
+  { runtime, directors, open }: CommonParts,
+  hooks?: Pick<DirectorsDependencies, 'workers' | 'onFound'>,
+): Directors {
+  if (directors instanceof Directors) return directors;
+  // Every client begins with a random director, so that clients spread over all of them.
+  const first = runtime.random.int(directors.length);
+  return new Directors({
+    ...runtime,
+    ...hooks,
+    open,
+    seeds: [...directors.slice(first), ...directors.slice(0, first)],
+  });
 }
 
 /** Returns the connected workers, which are probably alive, or all workers if none is connected. */
@@ -237,43 +249,34 @@ function workersToAsk(table: WorkerTable, workers: readonly RemoteWorker[]): rea
   return connected.length > 0 ? connected : table.list();
 }
 
-/** Returns the functions that create a client's route to the leader, and a metadata client on it. */
-function leaderAccess(
-  { runtime: { clock, random, logger }, settings }: CommonParts,
-  directors: () => readonly SocketAddress[],
-  channels: ChannelPool,
-  onShed?: () => void,
-): Pick<ClusterClientDependencies, 'route' | 'openMetadata'> {
-  const common = { clock, random, logger };
-  let created: LeaderRoute | undefined;
-  const route = (): LeaderRoute => {
-    created ??= new LeaderRoute({ ...common, directors, channels });
-    return created;
-  };
-  const openMetadata = (): Metadata =>
-    new Metadata({
-      ...common,
-      loadShedding: settings.rpc.loadShedding,
-      onShed,
-      backend: new RemoteBackend(route(), clock, logger),
-    });
-  return { route, openMetadata };
+function openMetadata({ runtime, settings }: CommonParts, directors: Directors, onShed?: () => void): Metadata {
+  const { clock, random, logger } = runtime;
+  const backend = new RemoteBackend(directors, clock, logger);
+  return new Metadata({ clock, random, logger, loadShedding: settings.rpc.loadShedding, onShed, backend });
 }
 
-/** Creates a `DirectorClient`. It keeps its deny list up to date while it is connected to one of the given directors. */
-export function assembleDirectors(options: CommonParts): DirectorClient {
+/**
+ * Creates a `DirectorClient`. Its surveys reach the directors of any cluster, and its metadata client stays in one. It keeps its
+ * deny list up to date while it is connected to one of the given directors.
+ */
+export function assembleDirectors(options: StandaloneParts): DirectorClient {
   const { runtime, directors, open } = options;
   const channels = new ChannelPool(open, runtime.clock);
-  const { openMetadata } = leaderAccess(options, () => directors, channels);
-  const connected = () =>
-    directors.find((address) => channels.isConnected({ address, role: 'director', id: undefined }));
-  const follower = accessFollowerOf(options, channels, connected);
+  const view = directorsOf(options);
+  const connected = () => view.current ?? directors.find((address) => channels.isConnected(anyDirectorAt(address)));
+  const acquire = (target: ChannelTarget) => (view.current === undefined ? channels : view.channels).acquire(target);
+  const follower = accessFollowerOf(options, { acquire }, connected);
   follower?.start();
   const dispose = async (): Promise<void> => {
     await follower?.close();
+    await view.close();
     await options.dispose();
   };
-  return new DirectorClient({ directors, channels, openMetadata, clock: runtime.clock, dispose });
+  const metadata = (): Metadata => {
+    view.prefer(directors.filter((address) => channels.isConnected(anyDirectorAt(address))));
+    return openMetadata(options, view);
+  };
+  return new DirectorClient({ directors, channels, openMetadata: metadata, clock: runtime.clock, dispose });
 }
 
 /** Creates a `WorkerRegistry` that is used without a `ClusterClient`. Nothing is sent before `start` is called. */
@@ -282,13 +285,11 @@ export function assembleRegistry(options: CommonParts): {
   readonly watcher: RegistryWatcher;
   start(): void;
 } {
-  const { runtime, open } = options;
   const table = new WorkerTable();
-  const channels = new ChannelPool(open, runtime.clock);
-  const { watcher, accessFollower: follower } = directorWatches(options, channels, table, () => table.list());
+  const { watcher, accessFollower: follower } = directorWatches(options, table, () => table.list());
   const router = createListRouter(table, strategyOf(options), subsetOptions(options, 0));
   const { watches } = options;
-  const close = disposerOf(channels, options);
+  const close = disposerOf(watcher.directors, options);
   const dispose = async (): Promise<void> => {
     await follower?.close();
     await close();
@@ -303,16 +304,16 @@ export function assembleRegistry(options: CommonParts): {
 /** Keeps the deny list of a client up to date. `undefined` when only the node's own deny list applies. */
 function accessFollowerOf(
   { runtime, settings, access: control }: CommonParts,
-  channels: ChannelPool,
+  channels: Pick<ChannelPool, 'acquire'>,
   director: () => SocketAddress | undefined,
 ): AccessFollower | undefined {
   if (control === undefined) return undefined;
   return new AccessFollower({ ...runtime, control, channels, director, reconnect: settings.reconnect });
 }
 
-function disposerOf(channels: ChannelPool, { dispose }: CommonParts): () => Promise<void> {
+function disposerOf(view: Directors, { directors, dispose }: CommonParts): () => Promise<void> {
   return async () => {
-    await channels.close();
+    if (view !== directors) await view.close();
     await dispose();
   };
 }

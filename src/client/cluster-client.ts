@@ -84,7 +84,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     this.deps = deps;
     this.env = deps.env;
     this.registry = deps.registry;
-    this.director = new CurrentDirector(deps.watcher, deps.route, deps.env);
+    this.director = new CurrentDirector(deps.watcher, deps.env);
     this.admin = new ClusterAdmin(this.director);
     const countIntercepted = (change: number): void => {
       this.interceptedCount += change;
@@ -365,7 +365,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
       this.jobPolls ??= new JobPolls(method, this.director, this.env);
       return this.jobPolls.wait(input as PollRequest, options);
     }
-    if (!method.name.endsWith('.submit')) return this.director.leader(method, input, options);
+    if (method.definition.requestId !== 'given') return this.director.leader(method, input, options);
     return this.chain({ method, input, options }) as Promise<unknown>;
   }
 

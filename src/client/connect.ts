@@ -2,7 +2,7 @@ import type { DirectorClient } from '../admin/index.js';
 import { numberOption } from '../config/index.js';
 import { openNode, unclosedClients } from '../node/index.js';
 import type { NodeChannel } from '../rpc/index.js';
-import { assembleDirectors, assembleRegistry, type CommonParts, commonParts } from './assemble.js';
+import { assembleDirectors, assembleRegistry, commonParts, type StandaloneParts } from './assemble.js';
 import { type ClusterClientOptions, checkOptions, type DirectoryOptions } from './options.js';
 import type { WorkerRegistry } from './worker-registry.js';
 
@@ -35,7 +35,7 @@ export async function connectWorkerRegistry(options: DirectoryOptions): Promise<
 }
 
 /** Validates the options, opens the client's sockets and creates the dependencies shared by every kind of client. */
-export async function openParts(options: ClusterClientOptions): Promise<CommonParts> {
+export async function openParts(options: ClusterClientOptions): Promise<StandaloneParts> {
   const checked = checkOptions(options);
   const runtime = await openNode(checked.node);
   const parts = commonParts(checked, runtime);

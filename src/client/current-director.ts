@@ -8,11 +8,10 @@ import {
   REASONS,
   type RetryPolicy,
   RpcError,
-  type SocketAddress,
   setOrigin,
   waitAtMost,
 } from '../base/index.js';
-import type { LeaderRoute } from '../metadata/index.js';
+import type { Directors, KnownDirector } from '../discovery/index.js';
 import type { RegistryWatcher } from '../registry/index.js';
 import { type CallOptions, type MethodRef, type NodeChannel, restoreMessage, watchSignals } from '../rpc/index.js';
 import type { CallEnvironment } from './calls/environment.js';
@@ -24,16 +23,18 @@ import type { CallEnvironment } from './calls/environment.js';
  */
 export class CurrentDirector implements DirectorCaller {
   private readonly watcher: RegistryWatcher;
-  private readonly route: () => LeaderRoute;
+  private readonly directors: Directors;
   private readonly env: Pick<CallEnvironment, 'clock' | 'random' | 'waiting'>;
   private readonly slots = new KeyedSemaphore(LEADER_CALLS_MAX);
   private leaderHeardMs = Number.NEGATIVE_INFINITY;
   /** Shared by all calls, because an interceptor may repeat a submit in another call. */
   private lastCopy = 0;
+  /** The director that has received the latest call for the leader. */
+  private relay: KnownDirector | undefined;
 
-  constructor(watcher: RegistryWatcher, route: () => LeaderRoute, env: CurrentDirector['env']) {
+  constructor(watcher: RegistryWatcher, env: CurrentDirector['env']) {
     this.watcher = watcher;
-    this.route = route;
+    this.directors = watcher.directors;
     this.env = env;
   }
 
@@ -56,10 +57,17 @@ export class CurrentDirector implements DirectorCaller {
     if (!this.slots.tryAcquire(method.name)) await this.waitForSlot(method.name, timeoutMs, watchSignals(given));
     const attempts = new Attempts(LEADER_RETRY, this.env.clock.nowMs() + timeoutMs);
     const nextCopy = this.copiesOf(method, input);
+    let history: string | undefined;
+    const send = async (channel: NodeChannel, ownerSignal?: AbortSignal): Promise<unknown> => {
+      const { clusterId } = this.directors;
+      if (!attempts.maybeExecuted) history = clusterId;
+      if (method.definition.requestId !== undefined && (history ?? clusterId) !== clusterId) throw historyEnded();
+      return await channel.unary(method, nextCopy(), { ownerSignal, ...this.withTimeLeft(attempts, options) });
+    };
     try {
       for (;;) {
         try {
-          const reply = await this.attempt(method, nextCopy, options, attempts, idempotent);
+          const reply = await (idempotent ? this.sendMovable(method, send, attempts) : send(this.director()));
           this.leaderHeardMs = this.env.clock.nowMs();
           return reply;
         } catch (thrown) {
@@ -77,39 +85,53 @@ export class CurrentDirector implements DirectorCaller {
 
   /** Returns the input for each sending of a request. The copies of a write are numbered, so that the leader can ignore a late one. */
   private copiesOf(method: MethodRef, input: unknown): () => unknown {
-    const operation = operationOf(method);
-    const isChange = operation === 'change' || operation === 'configure';
-    const first = isChange ? { ...(restoreMessage(input) as object), requestId: this.env.random.int(2 ** 32) } : input;
+    const { requestId } = method.definition;
+    const first =
+      requestId === 'generated'
+        ? { ...(restoreMessage(input) as object), requestId: this.env.random.int(2 ** 32) }
+        : input;
     let sendings = 0;
     return () => {
       sendings += 1;
-      if (sendings === 1 || !(isChange || operation === 'submit')) return first;
+      if (sendings === 1 || requestId === undefined) return first;
       return { ...(restoreMessage(first) as object), copy: ++this.lastCopy };
     };
   }
 
-  /** One attempt of {@link leader}. */
-  private attempt(
-    method: MethodRef,
-    nextCopy: () => unknown,
-    options: CallOptions,
-    attempts: Attempts,
-    isIdempotent: boolean,
-  ): Promise<unknown> {
-    const send = (channel: NodeChannel, ownerSignal?: AbortSignal): Promise<unknown> =>
-      channel.unary(method, nextCopy(), { ownerSignal, ...this.withTimeLeft(attempts, options) });
-    const operation = operationOf(method);
-    if (POLLS.includes(operation)) return send(this.director(), this.watcher.leaving);
-    if (!isIdempotent || !MOVABLE.includes(operation) || this.watcher.closed.aborted) return send(this.director());
-    let isMoved = false;
-    return this.route().relay(
-      () => this.address(),
-      (channel, abandoned) => {
-        attempts.maybeExecuted ||= isMoved;
-        isMoved = true;
-        return send(channel, abandoned);
-      },
-    );
+  /**
+   * Makes one attempt of {@link leader}. When its director is abandoned, it is sent again immediately, so that the calls move
+   * together and in order.
+   */
+  private sendMovable({ definition }: MethodRef, send: Send, attempts: Attempts): Promise<unknown> {
+    const { route } = this.directors;
+    if (!route.director.isUsable || this.watcher.closed.aborted) this.director();
+    return new Promise((resolve, reject) => {
+      const sendNow = (): void => {
+        // A call through another director could overtake the earlier ones.
+        if (!this.relay?.isUsable || this.relay.calls.size === 0) this.relay = route.director;
+        const director = definition.isLongPoll === true ? this.directors.near : this.relay;
+        const abandoned = new AbortController();
+        const end = (): boolean => director.calls.delete(call) || director.watches.delete(abandon);
+        const abandon = (): void => {
+          if (!end()) return;
+          abandoned.abort();
+          attempts.maybeExecuted = true;
+          sendNow();
+        };
+        const call = { startedMs: this.env.clock.nowMs(), isForLeader: true, abandon };
+        if (definition.isLongPoll === true) director.watches.add(abandon);
+        else route.track(director, call);
+        send(director.channel, abandoned.signal).then(
+          (reply) => end() && resolve(reply),
+          (error: unknown) => {
+            if (!end()) return;
+            if (definition.isLongPoll !== true) route.onFailure(director, RpcError.from(error));
+            reject(error);
+          },
+        );
+      };
+      sendNow();
+    });
   }
 
   /** Waits for as long as the leader answers the calls ahead. @throws RpcError `NO_LEADER`, `CANCELLED_BY_CALLER` */
@@ -162,12 +184,6 @@ export class CurrentDirector implements DirectorCaller {
     }
   }
 
-  /** @throws RpcError as {@link director} */
-  private address(): SocketAddress {
-    this.director();
-    return this.watcher.directors.current as SocketAddress;
-  }
-
   private director(): NodeChannel {
     const { watcher } = this;
     if (watcher.closed.aborted) throw RpcError.of('CLOSED', 'the client was closed');
@@ -212,8 +228,13 @@ export class CurrentDirector implements DirectorCaller {
   }
 }
 
-function operationOf({ name }: MethodRef): string {
-  return name.slice(name.lastIndexOf('.') + 1);
+type Send = (channel: NodeChannel, abandoned?: AbortSignal) => Promise<unknown>;
+
+/** Only the former cluster could have recognised a second copy of the write. */
+function historyEnded(): RpcError {
+  return RpcError.of('KV_SESSION_EXPIRED', 'the cluster was replaced while the request was in flight', {
+    maybeExecuted: true,
+  });
 }
 
 function noLeader(cause: RpcError, { maybeExecuted }: Attempts): RpcError {
@@ -235,13 +256,6 @@ const LEADER_RETRY: RetryPolicy = {
   exceptions: { DEADLINE: true },
   listsAttempts: false,
 };
-/**
- * The job requests that may leave a suspected director. `change` and `configure` stay until an attempt has failed, because
- * only the leader that has received a later copy can tell an abandoned one from a new request.
- */
-const MOVABLE: readonly string[] = ['submit', 'get', 'list', 'children', 'queues', 'report'];
-/** Long polls are late by design, so they only end when the client watches another director. */
-const POLLS: readonly string[] = ['wait', 'take'];
 const LEADER_WAIT_MS = 20_000;
 const LEADER_CALLS_MAX = 256;
 /** How long a call without `timeoutMs` waits for a director. */

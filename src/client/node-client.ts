@@ -1,5 +1,6 @@
-import { formatAddress, type SocketAddress } from '../base/index.js';
+import type { SocketAddress } from '../base/index.js';
 import type { ClientSettings } from '../config/index.js';
+import type { Directors } from '../discovery/index.js';
 import { channelOpener, type NodeRuntime } from '../node/index.js';
 import type { CallContext, ServerInterceptor } from '../rpc/index.js';
 import { assembleClient } from './assemble.js';
@@ -10,8 +11,8 @@ export interface NodeClientOptions {
   /** The sockets and the certificate of the node. The node closes them. */
   readonly runtime: NodeRuntime;
   readonly settings: ClientSettings;
-  /** The directors that the node knows. */
-  readonly directors: () => readonly SocketAddress[];
+  /** A worker's view of the directors, or a director's own address. */
+  readonly directors: Directors | readonly SocketAddress[];
   /** The interceptors of the node. Those with a `client` also wrap the calls of this client. */
   readonly interceptors: readonly ServerInterceptor[];
   /** The client calls only directors, so it needs no copy of the registry. Default false. */
@@ -80,14 +81,11 @@ export class NodeClient implements ClientOfNode {
     const parts = {
       runtime,
       settings,
-      directors: directors(),
+      directors,
       open: channelOpener(runtime, settings),
       strategy: undefined,
       ownId: runtime.identity.role === 'worker' ? runtime.identity.id : undefined,
-      // It knows no workers that it could ask where the directors have moved, but its node finds them.
-      watching: directorsOnly
-        ? { directorsOnly, gossipedDirectors: () => directors().map(formatAddress) }
-        : { onDenied },
+      watching: { directorsOnly, onDenied },
       // The application may close this client. The next use opens a new one.
       dispose: async () => {
         this.opened = undefined;

@@ -105,7 +105,7 @@ export async function directorDependencies(
             bufferBytesMax: ETCD_BUFFER_SHARE * bufferBytesMax(settings, systemMemoryBytes()),
           },
     services: given.services ?? [],
-    client: new NodeClient({ runtime, settings, directors: () => [address], interceptors }),
+    client: new NodeClient({ runtime, settings, directors: [address], interceptors }),
     interceptors,
     limits: serverLimits(settings),
     replyCompression: directorCompression(settings),

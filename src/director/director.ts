@@ -332,6 +332,7 @@ export class Director implements AsyncDisposable {
     });
     const cluster = await this.entry.enter();
     this.assertNotClosing();
+    this.server.enterCluster(cluster.id);
     this.opening = ClusterRuntime.open({
       ...this.deps,
       cluster,

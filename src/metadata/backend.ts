@@ -29,6 +29,8 @@ export interface MetadataBackend extends LeaderView {
    * `signal` is aborted.
    */
   watch(request: MetadataWatchRequest, signal: AbortSignal): AsyncIterable<WatchMessage>;
+  /** See `Directors.onNewHistory`. A director's own store has one history. */
+  onNewHistory?(listener: () => void): () => void;
   close(): Promise<void>;
 }
 

@@ -16,7 +16,6 @@ export { Metadata } from './client/metadata.js';
 export { type CampaignOptions, MetadataElection, MetadataLeadership } from './client/recipes/election.js';
 export { type LockOptions, MetadataLock } from './client/recipes/lock.js';
 export type { ReplyTo } from './client/requests/command-reply.js';
-export { LeaderRoute } from './client/requests/leader-route.js';
 export { RemoteBackend } from './client/requests/remote-backend.js';
 export type {
   Transaction,

@@ -1,5 +1,4 @@
 export { checkWorkerTags, tagWarnings } from './check-tags.js';
-export { DirectorLocator } from './client/director-locator.js';
 export { Registration } from './client/registration.js';
 export type { RegistrationCounters } from './client/registration-status.js';
 export { RegistryWatcher, type RegistryWatcherDependencies } from './client/watcher.js';

@@ -225,6 +225,16 @@ export interface ChannelTarget {
   readonly role: NodeRole;
   /** The expected node id; `undefined` accepts any node of the role. */
   readonly id: NodeId | undefined;
+  /** Restricts a channel to the directors of one cluster. @internal */
+  readonly cluster?: ClusterCheck | undefined;
+}
+
+/** Decides whether a director belongs to the right cluster. @internal */
+export interface ClusterCheck {
+  /** The cluster that hellos name. A director of another one reads no call. */
+  readonly id: string | undefined;
+  /** Receives the cluster of the director at `address`, which is empty until it has one. False closes the connection. */
+  accepts(address: SocketAddress, cluster: string): boolean;
 }
 
 /** The type of a method of a {@link ServiceClient}. */

@@ -15,6 +15,7 @@ export {
   type ChannelTarget,
   type ClientMethod,
   type ClusterCallOptions,
+  type ClusterCheck,
   isIdempotent,
   type MethodRef,
   methodRef,

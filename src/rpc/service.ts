@@ -82,6 +82,15 @@ export interface MethodDefinition<
   readonly isWatch?: boolean;
   /** Set if a `ClusterClient` sends the calls to its director instead of a worker. @internal */
   readonly isServedByDirectors?: boolean;
+  /** Set if directors hold the calls until they have news, so that a late reply says nothing about the director. @internal */
+  readonly isLongPoll?: boolean;
+  /**
+   * Set for a write that directors serve. Its copies are numbered, so that the leader can ignore a late one. They are recognised
+   * by a `requestId` that is either `generated` for the call or `given` in the request.
+   *
+   * @internal
+   */
+  readonly requestId?: 'generated' | 'given';
   /** Set for the long poll for one job, which a `ClusterClient` merges with others and repeats until it has news. @internal */
   readonly isSharedPoll?: boolean;
   /** Set if `context.client` makes the calls without the handler's deadline and signal. @internal */

@@ -2,6 +2,7 @@ import { AccessControl, AccessFollower } from '../access/index.js';
 import { formatAddress, type NodeId, pause, RpcError, type SocketAddress } from '../base/index.js';
 import { type ClusterClient, type DrainOptions, drainTimeoutMs, NodeClient } from '../client/index.js';
 import { definedOnly, replyCompression, requireFactory, serverLimits } from '../config/index.js';
+import { Directors } from '../discovery/index.js';
 import { type GossipNode, GossipService, gossipMetrics, pathsOf } from '../gossip/index.js';
 import {
   AuditLog,
@@ -9,7 +10,6 @@ import {
   BusyReporter,
   certificateProblem,
   channelOpener,
-  channelPool,
   checkAdvertisedAddress,
   closeSockets,
   commonMetrics,
@@ -31,7 +31,6 @@ import {
   type WorkerRegistration,
 } from '../registry/index.js';
 import {
-  type ChannelPool,
   earlierNamesOf,
   type Implementation,
   INTERNAL_PREFIX,
@@ -84,7 +83,7 @@ export class Worker implements AsyncDisposable {
   /** A random id, new for every start. Directors use it to distinguish this process from an earlier one. */
   readonly instance: string;
   private readonly runtime: NodeRuntime;
-  private readonly channels: ChannelPool;
+  private readonly directors: Directors;
   /** The worker's registration record. A director replaces a wildcard host in it with the address that it observes. */
   private readonly self: WorkerRegistration;
   private readonly server: RpcServer;
@@ -131,15 +130,23 @@ export class Worker implements AsyncDisposable {
       version: VERSION,
     };
     void checkAdvertisedAddress(runtime, this.self.address);
-    this.channels = channelPool(runtime, settings);
+    const hasNoTimeout = options.registerTimeoutMs === Number.POSITIVE_INFINITY;
+    const start = new StarvedStart(clock, () => hasNoTimeout && this.registration.counters.registrations === 0);
+    const directors = this.newDirectors(options, start);
+    this.directors = directors;
     for (const warning of tagWarnings(given.tags ?? {})) logger.warn({}, warning);
     this.audit = new AuditLog({ node: `worker:${identity.id}`, write: given.audit, clock, logger });
     this.access = new AccessControl((call) => this.audit.denied(call));
-    const directors = () => this.registration.directors.list();
     const onDenied = (fingerprints: readonly string[]): void => this.accessFollower.onDenied(fingerprints);
     this.nodeClient = new NodeClient({ runtime, settings, interceptors, directors, onDenied });
     this.jobClient = new NodeClient({ runtime, settings, interceptors: [], directors, directorsOnly: true });
-    this.busy = new BusyReporter({ runtime, self: this.self, busyMsMax: settings.lease.busyMsMax, directors, watch });
+    this.busy = new BusyReporter({
+      runtime,
+      self: this.self,
+      busyMsMax: settings.lease.busyMsMax,
+      directors: () => directors.list(),
+      watch,
+    });
     const host = this.newHost(options);
     this.attachments = new Attachments(services, host);
     const isDenied = (fingerprint: string): boolean => this.isDenied(fingerprint);
@@ -150,10 +157,8 @@ export class Worker implements AsyncDisposable {
       calls: new LocalCalls(this.server, this.self.address),
     }));
     this.server = this.newServer(options);
-    const hasNoTimeout = options.registerTimeoutMs === Number.POSITIVE_INFINITY;
-    const start = new StarvedStart(clock, () => hasNoTimeout && this.registration.counters.registrations === 0);
     this.gossip = gossips ? this.newGossip(options, start) : undefined;
-    this.registration = this.newRegistration(options, start);
+    this.registration = this.newRegistration(options);
     this.tickets = this.newTicketRenewal(options);
     this.announcer = new ReadinessAnnouncer(runtime, () => this.registration.publish());
     this.access.denyAt([endpoint, bulkEndpoint]);
@@ -161,7 +166,7 @@ export class Worker implements AsyncDisposable {
       runtime,
       control: this.access,
       follower: () => this.accessFollower,
-      channels: this.channels,
+      channels: this.directors.channels,
       peers: () => this.gossip?.otherWorkers() ?? [],
     });
     this.accessFollower = this.newAccessFollower(options);
@@ -459,7 +464,7 @@ export class Worker implements AsyncDisposable {
     this.busy.close();
     this.tickets.close();
     this.reporter.close();
-    await this.channels.close();
+    await this.directors.close();
     await closeSockets(this.runtime, 'the worker is shutting down');
   }
 
@@ -482,7 +487,7 @@ export class Worker implements AsyncDisposable {
 
   /** The director addresses learned from directors and gossip, but not those obtained by querying other workers. */
   private knownDirectors(): readonly string[] {
-    return [...this.registration.directors.named().map(formatAddress), ...(this.gossip?.knownDirectors() ?? [])];
+    return [...this.directors.members().map(formatAddress), ...(this.gossip?.knownDirectors() ?? [])];
   }
 
   private newHost({ settings }: CheckedWorkerOptions): WorkerHost {
@@ -501,7 +506,7 @@ export class Worker implements AsyncDisposable {
         const peer = (await this.client()).workers().find((record) => record.instance === instance);
         if (peer === undefined) throw RpcError.of('NO_WORKER', 'the worker is not registered');
         const target = { address: peer.address, role: 'worker', id: peer.id } as const;
-        return await this.channels.ask(target, method, input, { timeoutMs });
+        return await this.directors.channels.ask(target, method, input, { timeoutMs });
       },
     };
   }
@@ -543,8 +548,8 @@ export class Worker implements AsyncDisposable {
     return new AccessFollower({
       ...this.runtime,
       control: this.access,
-      channels: this.channels,
-      director: () => this.registration.directors.current,
+      channels: this.directors.channels,
+      director: () => this.directors.current,
       reconnect: settings.reconnect,
       expiries: [
         this.peerRules,
@@ -553,7 +558,7 @@ export class Worker implements AsyncDisposable {
     });
   }
 
-  private newGossip({ settings, directors }: CheckedWorkerOptions, { isPatient }: StarvedStart): WorkerGossip {
+  private newGossip({ settings }: CheckedWorkerOptions, { isPatient }: StarvedStart): WorkerGossip {
     return new WorkerGossip({
       isPatient,
       runtime: this.runtime,
@@ -562,16 +567,16 @@ export class Worker implements AsyncDisposable {
       tags: this.self.tags,
       settings: settings.gossip,
       reconnect: settings.reconnect,
-      channels: this.channels,
+      channels: this.directors.channels,
       hasDenyList: () => this.access.state !== undefined,
-      director: () => this.registration?.directors.current,
-      seeds: () => this.registration?.directors.list() ?? directors,
+      director: () => this.directors.current,
+      seeds: () => this.directors.list(),
     });
   }
 
   private newTicketRenewal({ settings }: CheckedWorkerOptions): TicketRenewal {
     const { runtime } = this;
-    const directors = () => [this.registration.directors.current ?? []].flat();
+    const directors = () => [this.directors.current ?? []].flat();
     return new TicketRenewal({
       runtime,
       open: channelOpener(runtime, settings),
@@ -580,21 +585,27 @@ export class Worker implements AsyncDisposable {
     });
   }
 
-  private newRegistration({ settings, directors }: CheckedWorkerOptions, start: StarvedStart): Registration {
-    const { clock, random, logger, resolve } = this.runtime;
+  private newDirectors({ settings, directors }: CheckedWorkerOptions, start: StarvedStart): Directors {
+    return new Directors({
+      ...this.runtime,
+      seeds: directors,
+      open: channelOpener(this.runtime, settings),
+      gossipedDirectors: () => this.gossip?.knownDirectors() ?? [],
+      workers: () => this.gossip?.otherWorkers() ?? [],
+      isPatient: start.isPatient,
+      onRejection: start.onRejection,
+      onFound: (address) => this.accessFollower.onDirectorFound(address),
+    });
+  }
+
+  private newRegistration({ settings }: CheckedWorkerOptions): Registration {
+    const { clock, random, logger } = this.runtime;
     return new Registration({
-      directors,
-      channels: this.channels,
+      directors: this.directors,
       self: () => (this.unready === undefined ? this.self : { ...this.self, unready: this.unready }),
       renewRatio: settings.lease.renewRatio,
       reconnect: settings.reconnect,
       findDirectors: async () => (await this.gossip?.directors(FIND_TIMEOUT_MS)) ?? [],
-      gossipedDirectors: () => this.gossip?.knownDirectors() ?? [],
-      workers: () => this.gossip?.otherWorkers() ?? [],
-      resolve,
-      isPatient: start.isPatient,
-      onRejection: start.onRejection,
-      onFound: (address) => this.accessFollower.onDirectorFound(address),
       onGossipKeys: (version) => this.gossip?.onKeysVersion(version),
       prepare: (timeoutMs) => this.accessFollower.known(timeoutMs),
       onTicketKey: (key) => {

@@ -7,12 +7,12 @@ import {
   type SocketAddress,
   silentLogger,
 } from '../../src/base/index.js';
+import { Directors } from '../../src/discovery/index.js';
 import { RemoteBackend } from '../../src/metadata/client/requests/remote-backend.js';
 import {
   COMMAND_LEVEL,
   implementMetadata,
   type KeyRange,
-  LeaderRoute,
   LocalBackend,
   Metadata,
   MetadataStore,
@@ -21,7 +21,7 @@ import {
   RequestGuard,
 } from '../../src/metadata/index.js';
 import { RpcChannel, RpcServer } from '../../src/node/standalone.js';
-import { type AccessPolicy, ALLOW_ALL, CallingPeer, ChannelPool } from '../../src/rpc/index.js';
+import { type AccessPolicy, ALLOW_ALL, CallingPeer, type ChannelPool } from '../../src/rpc/index.js';
 import { createMemoryNetwork, SimulatedClock, testIdentity } from '../../src/testing/index.js';
 import type { MemoryEndpoint } from '../../src/transport/memory/endpoint.js';
 import { type FakeGroup, FakeRaft } from './fake-raft.js';
@@ -102,10 +102,10 @@ export class MetadataCluster {
     const { clock, random } = this;
     const open = (target: ConstructorParameters<typeof RpcChannel>[0]['target']) =>
       new RpcChannel({ endpoint, target, identity, clock, random, logger: silentLogger, messageBytesMax });
-    const channels = new ChannelPool(open, clock);
-    const directors = known.map(({ address }) => address);
-    const route = new LeaderRoute({ directors: () => directors, channels, clock, random, logger: silentLogger });
-    const backend = new RemoteBackend(route, clock, silentLogger);
+    const seeds = known.map(({ address }) => address);
+    const directors = new Directors({ seeds, open, clock, random, logger: silentLogger });
+    const { channels } = directors;
+    const backend = new RemoteBackend(directors, clock, silentLogger);
     return { metadata: new Metadata({ backend, clock, random, logger: silentLogger }), backend, endpoint, channels };
   }
 

@@ -22,4 +22,6 @@ export const CLOSE_CODES = {
   INTERNAL: 9,
   /** The caller's deadline has passed. */
   DEADLINE_EXCEEDED: 10,
+  /** The director belongs to another cluster than the sender. */
+  OTHER_CLUSTER: 11,
 } as const;

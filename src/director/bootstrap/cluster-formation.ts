@@ -14,10 +14,10 @@ import {
   RpcError,
   type SocketAddress,
 } from '../../base/index.js';
+import { Directors } from '../../discovery/index.js';
 import type { KvMachine } from '../../metadata/index.js';
 import type { NodeRuntime } from '../../node/index.js';
-import { DirectorLocator } from '../../registry/index.js';
-import { type ChannelPool, methodRef } from '../../rpc/index.js';
+import { type ChannelPool, methodRef, type OpenChannel } from '../../rpc/index.js';
 import { bootstrapGroups, type GroupsDependencies, METADATA_GROUP, prepareGroups } from '../groups/director-groups.js';
 import { askDirector } from '../members/director-search.js';
 import type { ClusterRecord, NodeRecordStore } from '../node-record.js';
@@ -36,6 +36,7 @@ export interface ClusterFormationDependencies extends Pick<GroupsDependencies, '
   /** Directors of the cluster to which this one was added. */
   readonly join: readonly SocketAddress[];
   readonly channels: ChannelPool;
+  readonly openChannel: OpenChannel;
   /** Maximum time to wait for the other directors. 0 means no limit. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
@@ -112,7 +113,8 @@ export class ClusterFormation {
     const { memory, runtime, storage } = this.deps;
     // This rejects logs of another cluster before the cluster assigns a member id to this directory.
     await prepareGroups(storage, this.groupIds(), runtime);
-    const { clusterId, members, addresses } = await this.requestAdmission();
+    const directors = new Directors({ ...runtime, seeds: this.deps.join, open: this.deps.openChannel });
+    const { clusterId, members, addresses } = await this.requestAdmission(directors).finally(() => directors.close());
     // The director may be a member of groups that its options do not contain yet.
     await prepareGroups(storage, Object.keys(members).map(Number), runtime);
     const cluster: ClusterRecord = { id: clusterId, founders: {}, members };
@@ -122,17 +124,16 @@ export class ClusterFormation {
   }
 
   /** Asks the cluster for this director's member ids. */
-  private async requestAdmission(): Promise<AdmissionReply> {
-    const { node, memory, join, channels, runtime, timeoutMs, signal } = this.deps;
+  private async requestAdmission(directors: Directors): Promise<AdmissionReply> {
+    const { node, memory, runtime, timeoutMs, signal } = this.deps;
     const { clock, logger } = runtime;
-    const directors = new DirectorLocator({ ...runtime, directors: join, channels });
     const request = { node, dataId: memory.record.dataId, address: formatAddress(this.deps.address) };
     const deadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : clock.nowMs() + timeoutMs;
     const backoff = new Backoff(runtime, BACKOFF);
     for (;;) {
       try {
         const address = await directors.find(backoff.failures, signal);
-        return decodeAdmissionReply(await askDirector(channels, { address, id: undefined }, ADMIT, request));
+        return decodeAdmissionReply(await askDirector(directors.channels, { address, id: undefined }, ADMIT, request));
       } catch (thrown) {
         const error = RpcError.from(thrown);
         const final = permanentError(error);

@@ -15,25 +15,19 @@ import type { JobAttempt, JobError, JobPriority, JobQueueStatus, JobSettings, Jo
 /** Every director serves it, and forwards to the leader. Each call may be retried. */
 export const JobService = defineService('flotilla.jobs', {
   /** The headers of this call become those of the jobs. */
-  submit: ofUsers<SubmitRequest, SubmitReply>(),
+  submit: ofUsers<SubmitRequest, SubmitReply>({ requestId: 'given' }),
   /** Replies when one of the jobs has ended or has other progress than `seen`, or after {@link HOLD_MS}. */
-  wait: ofUsers<WaitRequest, readonly JobUpdate[]>(),
+  wait: ofUsers<WaitRequest, readonly JobUpdate[]>({ isLongPoll: true }),
   get: ofUsers<GetRequest, JobUpdate>(),
   list: ofUsers<ListRequest, readonly JobStatus[]>(),
   children: ofUsers<ChildrenRequest, readonly JobStatus[]>(),
-  change: ofUsers<ChangeRequest, JobUpdate>(),
-  configure: ofUsers<RequestCopy & { readonly method: string; readonly settings: Partial<JobSettings> }, JobSettings>(),
+  change: ofUsers<ChangeRequest, JobUpdate>({ requestId: 'generated' }),
+  configure: ofUsers<RequestCopy & { readonly method: string; readonly settings: Partial<JobSettings> }, JobSettings>({
+    requestId: 'generated',
+  }),
   queues: ofUsers<object, readonly JobQueueStatus[]>(),
-  take: { ...unary<TakeRequest, TakeReply>(), isServedByDirectors: true } as MethodDefinition<
-    'unary',
-    TakeRequest,
-    TakeReply
-  >,
-  report: { ...unary<ReportRequest, ReportReply>(), isServedByDirectors: true } as MethodDefinition<
-    'unary',
-    ReportRequest,
-    ReportReply
-  >,
+  take: ofWorkers<TakeRequest, TakeReply>({ isLongPoll: true }),
+  report: ofWorkers<ReportRequest, ReportReply>(),
   /** Directors use these, so that the requests of clients cannot take the slots of those of workers. */
   forward: ofUsers<JobRequest, unknown>(),
   forwardWork: unary<JobRequest, unknown>(),
@@ -47,8 +41,14 @@ export const JobWorkerService = defineService('flotilla.jobWorker', {
   accepts: unary<{ readonly method: string; readonly input: Uint8Array }, boolean>({ idempotent: true }),
 });
 
-function ofUsers<In, Out>(): MethodDefinition<'unary', In, Out> {
-  return { kind: 'unary', forUsers: true, isServedByDirectors: true };
+type Policy = Pick<MethodDefinition<'unary'>, 'isLongPoll' | 'requestId'>;
+
+function ofWorkers<In, Out>(policy?: Policy): MethodDefinition<'unary', In, Out> {
+  return { kind: 'unary', isServedByDirectors: true, ...policy };
+}
+
+function ofUsers<In, Out>(policy?: Policy): MethodDefinition<'unary', In, Out> {
+  return { ...ofWorkers<In, Out>(policy), forUsers: true };
 }
 
 export type JobOperation = Exclude<keyof typeof JobService.methods, 'forward' | 'forwardWork'>;

@@ -1,8 +1,21 @@
-import { formatAddress, Prng, processHealth, type SocketAddress, sameAddress } from '../../base/index.js';
+import {
+  type Clock,
+  formatAddress,
+  Prng,
+  processHealth,
+  type Random,
+  type SocketAddress,
+  sameAddress,
+} from '../../base/index.js';
+import { anyDirectorAt, type Directors } from '../../discovery/index.js';
 import type { NodeChannel } from '../../rpc/index.js';
-import { DirectorLocator, type LocatorDependencies } from './director-locator.js';
-import { anyDirectorAt } from './director-probe-race.js';
 import { type DirectorAnswer, HedgedCall, type HedgedRequest } from './hedged-call.js';
+
+export interface LinkDependencies {
+  readonly directors: Directors;
+  readonly clock: Clock;
+  readonly random: Random;
+}
 
 /** A request about a worker's own record. */
 export type DirectorRequest = Omit<HedgedRequest, 'candidates' | 'hedgeMs' | 'searchMs'>;
@@ -16,8 +29,8 @@ export type DirectorRequest = Omit<HedgedRequest, 'candidates' | 'hedgeMs' | 'se
  * its own share.
  */
 export class DirectorLink {
-  readonly directors: DirectorLocator;
-  private readonly deps: LocatorDependencies;
+  private readonly directors: Directors;
+  private readonly deps: LinkDependencies;
   private readonly workerId: string;
   private readonly onDisconnect: () => void;
   private held: { readonly director: SocketAddress; readonly channel: NodeChannel; release(): void } | undefined;
@@ -29,12 +42,12 @@ export class DirectorLink {
   private returnDelayMs = RETURN_MS;
 
   /** @param onDisconnect called when the connection to the director that answered last has ended */
-  constructor(deps: LocatorDependencies, workerId: string, onDisconnect: () => void) {
+  constructor(deps: LinkDependencies, workerId: string, onDisconnect: () => void) {
     this.deps = deps;
     this.workerId = workerId;
     this.onDisconnect = onDisconnect;
-    this.directors = new DirectorLocator(deps);
-    this.directors.prefer(this.ranked(deps.directors));
+    this.directors = deps.directors;
+    this.directors.prefer(this.ranked(this.directors.list()));
   }
 
   /** How long an answer may take without being unusual, judging by recent ones. */
@@ -44,7 +57,7 @@ export class DirectorLink {
 
   /** Whether there is a connection to any director. */
   get isConnected(): boolean {
-    return this.directors.list().some((director) => this.deps.channels.isConnected(anyDirectorAt(director)));
+    return this.directors.list().some((director) => this.directors.channels.isConnected(anyDirectorAt(director)));
   }
 
   /**
@@ -83,7 +96,8 @@ export class DirectorLink {
   }
 
   private async run(request: HedgedRequest): Promise<DirectorAnswer> {
-    const { channels, clock } = this.deps;
+    const { clock } = this.deps;
+    const { channels } = this.directors;
     const answer = await new HedgedCall({ directors: this.directors, channels, clock }, request).run();
     this.slowestMs = Math.max(Math.min(clock.nowMs() - answer.sentMs, LATENCY_MS_MAX), this.slowestMs * LATENCY_DECAY);
     if (!request.signal.aborted) this.stayWith(answer.director);
@@ -94,7 +108,7 @@ export class DirectorLink {
     this.directors.use(director);
     if (this.held !== undefined && sameAddress(this.held.director, director)) return;
     this.held?.release();
-    const { channel, release } = this.deps.channels.acquire(anyDirectorAt(director));
+    const { channel, release } = this.directors.channels.acquire(anyDirectorAt(director));
     const stopListening = channel.onState((state) => {
       if (state === 'unavailable') this.onDisconnect();
     });
@@ -120,7 +134,7 @@ export class DirectorLink {
   /** Returns the worker's first choice if it is time to try that again. The pauses grow while it cannot be reached. */
   private dueReturn(): SocketAddress | undefined {
     const { clock, random } = this.deps;
-    const named = this.directors.named();
+    const named = this.directors.members();
     const [preferred] = this.ranked(named);
     if (named.length < 2 || !preferred || !this.held || sameAddress(preferred, this.held.director)) {
       this.returnAtMs = undefined;

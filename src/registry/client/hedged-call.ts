@@ -10,12 +10,11 @@ import {
   setLivenessTimer,
   type Timer,
 } from '../../base/index.js';
+import { anyDirectorAt, type Directors } from '../../discovery/index.js';
 import { type CallOptions, type Carrier, type ChannelPool, type MethodRef, watchAnswer } from '../../rpc/index.js';
-import type { DirectorLocator } from './director-locator.js';
-import { anyDirectorAt } from './director-probe-race.js';
 
 export interface HedgedCallDependencies {
-  readonly directors: DirectorLocator;
+  readonly directors: Directors;
   readonly channels: ChannelPool;
   readonly clock: Clock;
 }

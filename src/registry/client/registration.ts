@@ -10,18 +10,18 @@ import {
   type SocketAddress,
   waitAtMost,
 } from '../../base/index.js';
+import type { Directors } from '../../discovery/index.js';
 import { type BackoffOptions, backoffMs, type MethodRef, methodRef } from '../../rpc/index.js';
 import { decodeLeaseReply } from '../messages.js';
 import { RegistryService } from '../service.js';
 import type { WorkerRegistration } from '../worker-record.js';
 import { Departure } from './departure.js';
-import { DirectorLink } from './director-link.js';
-import type { DirectorLocator, LocatorDependencies } from './director-locator.js';
+import { DirectorLink, type LinkDependencies } from './director-link.js';
 import type { DirectorAnswer } from './hedged-call.js';
 import { RegisteredAddress } from './registered-address.js';
 import { type RegistrationCounters, RegistrationStatus } from './registration-status.js';
 
-export interface RegistrationDependencies extends LocatorDependencies {
+export interface RegistrationDependencies extends LinkDependencies {
   /** Backoff between rounds through the directors while none can be reached. */
   readonly reconnect: BackoffOptions;
   readonly logger: Logger;
@@ -52,8 +52,7 @@ export interface RegistrationDependencies extends LocatorDependencies {
  */
 export class Registration {
   readonly counters: RegistrationCounters;
-  /** All known directors: the seeds, and those that directors have listed. */
-  readonly directors: DirectorLocator;
+  readonly directors: Directors;
   private readonly deps: RegistrationDependencies;
   private readonly link: DirectorLink;
   private readonly status: RegistrationStatus;
@@ -85,7 +84,9 @@ export class Registration {
     this.health = processHealth(deps.clock);
     this.renewAtMs = deps.clock.nowMs();
     this.link = new DirectorLink(deps, id, () => this.wakeUp.abort());
-    this.directors = this.link.directors;
+    this.directors = deps.directors;
+    // The survivor of a recovery may still have the lease, with an outdated description.
+    this.directors.onNewHistory(() => this.publish());
     this.address = new RegisteredAddress(address.host, deps.logger);
     this.status = new RegistrationStatus(deps);
     this.counters = this.status.counters;
@@ -153,7 +154,7 @@ export class Registration {
 
   /** Whether a shutdown should wait for a director. */
   private get mayReachDirector(): boolean {
-    return this.link.isConnected || (this.isRegistered && this.directors.named().length > 1);
+    return this.link.isConnected || (this.isRegistered && this.directors.members().length > 1);
   }
 
   private async deregister(): Promise<void> {
@@ -278,7 +279,7 @@ export class Registration {
     if (gossipKeysVersion !== undefined) this.deps.onGossipKeys?.(gossipKeysVersion);
     if (directors !== undefined) {
       this.directors.learn(directors);
-      this.address.warnOfLoopback(carrier, this.directors.named());
+      this.address.warnOfLoopback(carrier, this.directors.members());
     }
     if (ticketKey !== undefined) {
       this.ticketKeyId = ticketKey.id;
@@ -331,7 +332,7 @@ export class Registration {
     const { findDirectors } = this.deps;
     if (reason !== 'UNAUTHENTICATED' || findDirectors === undefined || this.counters.registrations > 0) return false;
     const before = String(this.directors);
-    this.directors.suggest(await findDirectors());
+    this.directors.addSeeds(await findDirectors());
     return String(this.directors) !== before;
   }
 }

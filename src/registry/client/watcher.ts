@@ -1,16 +1,16 @@
 import {
   Backoff,
+  type Clock,
   deferred,
-  formatAddress,
   IdleTimer,
   isPermanentRejection,
   LIMITS,
   type Logger,
+  type Random,
   RpcError,
-  type SocketAddress,
-  sameAddress,
   type Timer,
 } from '../../base/index.js';
+import type { Directors, KnownDirector } from '../../discovery/index.js';
 import {
   type BackoffOptions,
   CallCarrier,
@@ -22,12 +22,13 @@ import {
 import type { WatchMessage } from '../messages.js';
 import { RegistryService } from '../service.js';
 import type { WorkerRecord } from '../worker-record.js';
-import { DirectorLocator, type LocatorDependencies } from './director-locator.js';
-import { anyDirectorAt } from './director-probe-race.js';
 import { WatchDecoder } from './watch-decoder.js';
 import type { WorkerTable } from './worker-table.js';
 
-export interface RegistryWatcherDependencies extends LocatorDependencies {
+export interface RegistryWatcherDependencies {
+  readonly directors: Directors;
+  readonly clock: Clock;
+  readonly random: Random;
   /** Backoff between rounds through the directors while none can be reached. */
   readonly reconnect: BackoffOptions;
   readonly logger: Logger;
@@ -44,13 +45,11 @@ export interface RegistryWatcherDependencies extends LocatorDependencies {
  * contents, and the watcher tries the directors one by one, with backoff.
  */
 export class RegistryWatcher {
-  /** All known directors: the seeds, and those that directors have listed. */
-  readonly directors: DirectorLocator;
+  readonly directors: Directors;
   private readonly deps: RegistryWatcherDependencies;
   private readonly ended = new AbortController();
   private readonly synced = deferred<void>();
   private channel: NodeChannel | undefined;
-  private following = new AbortController();
   private running: Promise<void> | undefined;
   private readonly backoff: Backoff;
   private connected = false;
@@ -65,8 +64,7 @@ export class RegistryWatcher {
   constructor(deps: RegistryWatcherDependencies) {
     this.deps = deps;
     this.backoff = new Backoff(deps, deps.reconnect);
-    // Every client begins with a random director, so that clients spread over all of them.
-    this.directors = new DirectorLocator(deps, deps.random.int(deps.directors.length));
+    this.directors = deps.directors;
     this.synced.promise.catch(() => undefined);
   }
 
@@ -83,11 +81,6 @@ export class RegistryWatcher {
   /** The channel to the watched director, for calls to it. */
   get director(): NodeChannel | undefined {
     return this.channel;
-  }
-
-  /** Aborted with `CONNECTION_LOST` when the watcher has found another director than the present one. @internal */
-  get leaving(): AbortSignal {
-    return this.following.signal;
   }
 
   /** Aborted when the watcher is closed. */
@@ -130,17 +123,12 @@ export class RegistryWatcher {
   private async run(): Promise<void> {
     const { clock, logger } = this.deps;
     const { directors, backoff } = this;
-    let former: SocketAddress | undefined;
     while (!this.ended.signal.aborted) {
       try {
-        const address = await directors.find(backoff.failures, this.ended.signal);
-        if (this.ended.signal.aborted) break;
-        if (former !== undefined && !sameAddress(address, former)) {
-          this.following.abort(RpcError.of('CONNECTION_LOST', `the client has left director ${formatAddress(former)}`));
-          this.following = new AbortController();
+        if (directors.current === undefined || directors.near.isLost) {
+          await directors.find(backoff.failures, this.ended.signal);
         }
-        former = address;
-        await this.follow(address);
+        while (!this.ended.signal.aborted) await this.watchUntilMoved(directors.near);
       } catch (thrown) {
         if (this.ended.signal.aborted) break;
         this.error = RpcError.from(thrown);
@@ -160,26 +148,20 @@ export class RegistryWatcher {
     this.settling?.cancel();
   }
 
-  /** Watches one director, over one connection after another, until that fails. */
-  private async follow(address: SocketAddress): Promise<void> {
-    const { channel, release } = this.deps.channels.acquire(anyDirectorAt(address));
-    channel.connect(); // The watcher has its own backoff.
-    try {
-      while (!this.ended.signal.aborted) await this.watchUntilMoved(channel, address);
-    } finally {
-      release();
-    }
-  }
-
-  private async watchUntilMoved(channel: NodeChannel, address: SocketAddress): Promise<void> {
+  /** Watches a director until its connection is replaced, or the node has moved to another one. */
+  private async watchUntilMoved(director: KnownDirector): Promise<void> {
+    const { channel, name } = director;
     const { clock, table, directorsOnly = false } = this.deps;
     const watch = new AbortController();
     const stop = (): void => watch.abort(RpcError.of('CLOSED', 'the client was closed'));
     this.ended.signal.addEventListener('abort', stop, { once: true });
     const onSilence = (sinceMs: number): void => {
-      watch.abort(RpcError.of('CONNECTION_LOST', `director ${formatAddress(address)} ${this.silenceText()}`));
-      channel.onSilence(sinceMs);
+      watch.abort(RpcError.of('CONNECTION_LOST', `director ${name} ${this.silenceText()}`));
+      director.onSilence(sinceMs);
     };
+    const abandon = (): void => watch.abort(null);
+    director.watches.add(abandon);
+    channel.connect(); // The watcher has its own backoff.
     const carrier = new CallCarrier(channel);
     const idle = new IdleTimer(clock, this.connectTimeoutMs(), onSilence, () => carrier.heardMs);
     try {
@@ -192,11 +174,14 @@ export class RegistryWatcher {
       const decoder = new WatchDecoder(table);
       const snapshot: WorkerRecord[] = [];
       for await (const message of messages) this.onMessage(decoder.decode(message), snapshot, idle);
-      throw RpcError.of('CONNECTION_LOST', `director ${formatAddress(address)} ended the watch`);
+      throw RpcError.of('CONNECTION_LOST', `director ${name} ended the watch`);
     } catch (thrown) {
-      if (watch.signal.aborted) throw watch.signal.reason;
-      if (!isMoved(thrown)) throw thrown;
+      const error = watch.signal.aborted ? watch.signal.reason : thrown;
+      if (error === null || isMoved(error)) return;
+      if (!this.ended.signal.aborted) director.isLost = true;
+      throw error;
     } finally {
+      director.watches.delete(abandon);
       idle.stop();
       this.channel = undefined;
       this.ended.signal.removeEventListener('abort', stop);

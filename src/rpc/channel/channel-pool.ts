@@ -1,4 +1,4 @@
-import { type Clock, formatAddress, processHealth, type Timer } from '../../base/index.js';
+import { type Clock, formatAddress, type NodeRole, processHealth, type Timer } from '../../base/index.js';
 import type { CallOptions, ChannelTarget, MethodRef, NodeChannel, OpenChannel } from '../caller.js';
 import { watchAnswer } from '../silence.js';
 
@@ -103,6 +103,11 @@ export class ChannelPool {
     });
   }
 
+  /** Replaces the connections to all nodes of a role; see `RpcChannel.reconnect`. @internal */
+  reconnect(role: NodeRole): void {
+    for (const { channel, target } of [...this.channels.values()]) if (target.role === role) channel.reconnect();
+  }
+
   /** Closes all channels, including those in use. In-flight calls fail with `CLOSED`. Idempotent. */
   async close(): Promise<void> {
     this.isClosed = true;
@@ -113,7 +118,7 @@ export class ChannelPool {
   }
 
   private add(key: string, target: ChannelTarget): SharedChannel {
-    const shared: SharedChannel = { channel: this.open(target), users: 0, idle: undefined };
+    const shared: SharedChannel = { channel: this.open(target), target, users: 0, idle: undefined };
     if (this.isClosed) void shared.channel.close();
     else this.channels.set(key, shared);
     return shared;
@@ -138,6 +143,7 @@ function keyOf({ address, role, id }: ChannelTarget): string {
 
 interface SharedChannel {
   readonly channel: NodeChannel;
+  readonly target: ChannelTarget;
   users: number;
   /** Closes the channel when there are no users. */
   idle: Timer | undefined;

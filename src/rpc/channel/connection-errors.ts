@@ -1,5 +1,13 @@
 /** The errors of calls whose connection has ended, or could not be made. */
-import { deniedIn, RPC_REASONS, RpcError, type RpcReason, setOrigin, showsConnectionLimit } from '../../base/index.js';
+import {
+  CLOSE_CODES,
+  deniedIn,
+  RPC_REASONS,
+  RpcError,
+  type RpcReason,
+  setOrigin,
+  showsConnectionLimit,
+} from '../../base/index.js';
 import type { CloseReason } from '../../transport/index.js';
 
 /**
@@ -34,7 +42,8 @@ function errorOf(reason: CloseReason, target: string, maybeExecuted: boolean, ha
   // If this node rejects the peer's hello, the peer may already have read the calls that were sent ahead of it.
   if (isRejected && reason.by === 'local' && reason.wasOpen && maybeExecuted)
     return connectError(reason, target).asMaybeExecuted();
-  if (isRejected || (!reason.wasOpen && !maybeExecuted)) return connectError(reason, target);
+  const isUnused = !reason.wasOpen || reason.code === CLOSE_CODES.OTHER_CLUSTER;
+  if (isRejected || (isUnused && !maybeExecuted)) return connectError(reason, target);
   const how = CLOSE_DESCRIPTIONS[reason.by];
   return RpcError.of(
     'CONNECTION_LOST',

@@ -93,6 +93,8 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   private readonly peerStreams = new Map<string, number>();
   private ageTimer: Timer | undefined;
   private isOld = false;
+  /** Whether this side's hello has named a cluster. */
+  private hasNamedCluster = false;
   private hasReleasedStreams = false;
   /** Whether a call has had to wait for the server's hello. */
   private hasWaitingCalls = false;
@@ -348,7 +350,9 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     this.probes.close();
     this.flow?.close();
     const hasHelloAck = this.ack !== undefined;
-    this.calls.clear((call) => call.fail(lostCallError(reason, this.name, call.withdraw(), hasHelloAck)));
+    // A director reads no call from a node that has named another cluster.
+    const isUnread = reason.code === CLOSE_CODES.OTHER_CLUSTER && this.hasNamedCluster;
+    this.calls.clear((call) => call.fail(lostCallError(reason, this.name, call.withdraw() && !isUnread, hasHelloAck)));
     this.owner.onClosed(this, reason);
   }
 
@@ -367,6 +371,8 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
         return this.onError(callId, bytes, start, end);
       case FRAME.HELLO_ACK:
         return this.onHelloAck(bytes, start, end);
+      case FRAME.CLUSTER:
+        return this.onCluster(bytes.toString('utf8', start, Math.min(end, start + LIMITS.methodNameBytesMax)));
       case FRAME.GOING_AWAY:
         this.owner.onGoingAway(this);
         return true;
@@ -472,6 +478,13 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     return true;
   }
 
+  private onCluster(named: string): boolean {
+    const { cluster, address } = this.options.target;
+    if (cluster === undefined || cluster.accepts(address, named)) return true;
+    this.close(CLOSE_CODES.OTHER_CLUSTER, `the director belongs to cluster ${named}, not to ${cluster.id}`);
+    return false;
+  }
+
   private adoptLifetime({ ageMsMax, fingerprint }: HelloAck): void {
     const { lifetime, peer } = this.connection as Connection;
     if (lifetime !== undefined && ageMsMax !== undefined) lifetime.ageMsMax = ageMsMax;
@@ -491,7 +504,9 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     const { id, role } = this.options.identity;
     const { messageBytesMax } = this.options;
     const hello = { versions: PROTOCOL_VERSIONS, features: FEATURES, id, role, messageBytesMax, windowBytes };
-    appendMessage(lane.out, encodeMessage(hello));
+    const cluster = this.options.target.cluster?.id;
+    this.hasNamedCluster = cluster !== undefined;
+    appendMessage(lane.out, encodeMessage(cluster === undefined ? hello : { ...hello, cluster }));
     endFrame(lane.out, mark);
     lane.written(mark, false);
     // The first reading of this clock, to which the server relates the timestamps of calls.

@@ -1,5 +1,6 @@
 import type { Clock, Logger, NodeId, NodeRole, Random } from '../../base/index.js';
 import type { ConnectTarget, Endpoint, StreamEndpoint, TrafficClass } from '../../transport/index.js';
+import type { ChannelTarget } from '../caller.js';
 import type { ClientInterceptor } from '../interceptor.js';
 import type { CompressionPolicy } from '../messages/payload.js';
 import type { BackoffOptions, RetryBudget } from '../retry.js';
@@ -25,7 +26,7 @@ export interface ChannelOptions {
    * priority.
    */
   readonly bulkEndpoint?: StreamEndpoint | undefined;
-  readonly target: ConnectTarget;
+  readonly target: ConnectTarget & Pick<ChannelTarget, 'cluster'>;
   /** Returns all IP addresses of a name, which the channel then tries. Without it, the endpoint gets the host as it is. */
   readonly resolve?: ((name: string) => Promise<readonly string[]>) | undefined;
   readonly identity: { readonly id: NodeId; readonly role: NodeRole };

@@ -33,7 +33,7 @@ import {
 } from '../wire/frame.js';
 import type { FrameFault } from '../wire/frame-reader.js';
 import { readTimestamp } from '../wire/head-reader.js';
-import { chooseVersion, FEATURES, type Hello, outdatedNode, parseHello } from '../wire/hello.js';
+import { CLUSTER_FEATURE, chooseVersion, FEATURES, type Hello, outdatedNode, parseHello } from '../wire/hello.js';
 import { decodeMessage, encodeMessage } from '../wire/message.js';
 import { type CallServer, closeForViolation } from './call-server.js';
 import type { CallStopper } from './call-stopper.js';
@@ -62,6 +62,7 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
   private calls: ConnectionCalls | undefined;
   private unary: UnaryCalls | undefined;
   private control: ServerLane | undefined;
+  private hello: Hello | undefined;
   private laneCount = 0;
   private closed = false;
 
@@ -123,7 +124,8 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
     end: number,
   ): boolean {
     const { calls } = this;
-    if (calls === undefined) return this.onHello(lane, type, bytes, start, end);
+    // The frames of a node of another cluster are skipped until it closes the connection, or the hello times out.
+    if (calls === undefined) return this.hello !== undefined || this.onHello(lane, type, bytes, start, end);
     if (type === FRAME.REQUEST) this.unary?.onRequest(lane, flags, callId, bytes, start, end);
     else if (type === FRAME.CANCEL) calls.cancel(callId, (flags & FLAG.LATE) !== 0);
     else if (FLOW_FRAMES.includes(type)) this.onFlowFrame(type, callId, bytes, start, end);
@@ -162,12 +164,35 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
     this.calls?.stopUnawaited(this.server.stopper);
   }
 
+  /** Call this when the director has entered a cluster. */
+  onClusterEntered(): void {
+    if (this.calls === undefined) return;
+    // Its next connection is rejected at the hello.
+    if (this.isForeign) this.connection.close(CLOSE_CODES.GOING_AWAY, 'the director has entered another cluster');
+    else this.nameCluster();
+  }
+
   /** Ends the streams for which the peer has lost its permission. */
   stopForbidden(): void {
     this.calls?.stopForbidden(this.server.stopper);
   }
 
   // Private
+
+  private get isForeign(): boolean {
+    const { cluster } = this.server;
+    return cluster !== undefined && (this.hello?.cluster ?? cluster) !== cluster;
+  }
+
+  private nameCluster(): void {
+    const { control, server, hello } = this;
+    if (control === undefined || server.identity.role !== 'director') return;
+    if (hello?.features.includes(CLUSTER_FEATURE) !== true) return;
+    const mark = beginFrame(control.out, FRAME.CLUSTER, 0, 0);
+    control.out.append(Buffer.from(server.cluster ?? ''));
+    endFrame(control.out, mark);
+    control.flush(false);
+  }
 
   /** Returns the handler for a stream with this preamble; `undefined` if the stream is not allowed. */
   private handlerFor(stream: Stream, kind: number, classNumber: number): StreamHandler | undefined {
@@ -231,6 +256,11 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
       this.connection.close(CLOSE_CODES.VERSION_UNSUPPORTED, outdatedNode(hello));
       return false;
     }
+    this.hello = hello;
+    if (this.isForeign) {
+      this.nameCluster();
+      return true;
+    }
     const control = { out: lane.out, written: (_mark: number, now: boolean): void => lane.flush(now) };
     const flow = new FlowControl(this.server, this.connection, control);
     this.flow = flow;
@@ -263,6 +293,7 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
     };
     appendMessage(lane.out, encodeMessage({ ...ack, methods: server.announcedMethods }));
     endFrame(lane.out, mark);
+    this.nameCluster();
     lane.flush(true);
   }
 }
@@ -272,6 +303,7 @@ interface ConnectionServer extends CallServer {
   /** The methods named in the hello. */
   readonly announcedMethods: readonly string[];
   readonly bulkPort: () => number | undefined;
+  readonly cluster: string | undefined;
   readonly stopper: CallStopper;
   /** @internal */
   readonly connectionCount: number;

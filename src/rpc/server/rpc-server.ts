@@ -95,6 +95,8 @@ export class CompleteRpcServer {
   /** @internal */
   readonly stopper: CallStopper;
   draining = false;
+  /** The cluster of a director; see {@link enterCluster}. @internal */
+  cluster: string | undefined = undefined;
   /** See {@link endBackgroundWork}. @internal */
   hasBackgroundWork = true;
   /** Why the application's methods accept no calls; see {@link setUnready}. @internal */
@@ -264,6 +266,12 @@ export class CompleteRpcServer {
   warnOfUnfinishedCalls(timeoutMs: number): void {
     const fields = { timeoutMs, ...unfinishedCalls(this.methods, this.callers), unsentBytes: this.unsentBytes };
     this.logger.warn(fields, 'calls were still in flight when the drain timed out');
+  }
+
+  /** Names a director's cluster to its peers. From then on, it reads no calls from the nodes of other clusters. @internal */
+  enterCluster(id: string): void {
+    this.cluster = id;
+    for (const connection of [...this.open]) connection.onClusterEntered();
   }
 
   /** Closes all connections. In-flight calls are lost, so drain first. */

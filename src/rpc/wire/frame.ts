@@ -41,6 +41,8 @@ export const FRAME = {
   RETIRED: 0x09,
   /** How many streams of the method with this number are open at the server. Sent to clients with the feature `streams`. */
   STREAMS: 0x0a,
+  /** The id of a director's cluster, as text. Sent to clients with the feature `cluster`. */
+  CLUSTER: 0x0b,
   REQUEST: 0x10,
   REPLY: 0x11,
   ERROR: 0x12,

@@ -11,8 +11,8 @@ import {
   assembleClient,
   assembleDirectors,
   assembleRegistry,
-  type CommonParts,
   commonParts,
+  type StandaloneParts,
 } from '../../../src/client/assemble.js';
 import { ClusterClient } from '../../../src/client/cluster-client.js';
 import type { WorkerRegistry } from '../../../src/client/index.js';
@@ -284,7 +284,7 @@ export class SimulatedCluster {
     };
   }
 
-  private clientParts(runtime: NodeRuntime, director = 1): CommonParts {
+  private clientParts(runtime: NodeRuntime, director = 1): StandaloneParts {
     const directors = formatAddress(directorAddress(director));
     return commonParts(checkClient({ ...this.options, tls: NO_TLS, directors }), runtime);
   }

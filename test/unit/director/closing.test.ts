@@ -97,7 +97,7 @@ class World {
       version: 'test',
       operators: undefined,
       services: [],
-      client: new NodeClient({ runtime, settings, directors: () => [address], interceptors: [] }),
+      client: new NodeClient({ runtime, settings, directors: [address], interceptors: [] }),
       interceptors: [],
       limits: serverLimits(settings),
       replyCompression: replyCompression(settings),

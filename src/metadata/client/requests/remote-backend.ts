@@ -1,19 +1,25 @@
 import { type Clock, type Logger, RpcError } from '../../../base/index.js';
+import type { Directors, KnownDirector, LeaderRoute } from '../../../discovery/index.js';
 import { type CommandSettle, callOptionsFor, type WritePriority } from '../../../raft/index.js';
-import { type CallOptions, type MethodRef, methodRef } from '../../../rpc/index.js';
+import { type CallOptions, type Headers, type MethodRef, methodRef } from '../../../rpc/index.js';
 import type { MetadataBackend, MetadataWatchRequest, SharedPut } from '../../backend.js';
 import type { WatchMessage } from '../../protocol/watch-codec.js';
 import type { AskedConsistency } from '../../read-policy.js';
-import { CONSISTENCIES, MetadataService } from '../../service.js';
+import { CONSISTENCIES, LEADER_HEADER, MetadataService } from '../../service.js';
 import { RemoteWatches } from '../watches/remote-watches.js';
 import { CommandBatcher } from './command-batcher.js';
 import { ATTEMPT_MS } from './command-reply.js';
-import type { KnownDirector } from './director-selector.js';
-import type { LeaderRoute } from './leader-route.js';
+import { DirectorAttempt } from './director-attempt.js';
 
 /** Sends commands to the leader, and reads and watches to the directors that can serve them. */
 export class RemoteBackend implements MetadataBackend {
+  private readonly directors: Directors;
   private readonly route: LeaderRoute;
+  private readonly clock: Clock;
+  private readonly onHeaders = (headers: Headers): void => {
+    const leader = headers[LEADER_HEADER];
+    if (leader !== undefined) this.route.follow(leader);
+  };
   private readonly ended = new AbortController();
   private readonly batchers: Readonly<Record<WritePriority, CommandBatcher>>;
   /** Options shared by all calls with the default timeout, which saves an allocation per call. */
@@ -22,16 +28,12 @@ export class RemoteBackend implements MetadataBackend {
   /** The leader at the time when the batched puts were added. */
   private batchLeader: KnownDirector;
 
-  constructor(route: LeaderRoute, clock: Clock, logger: Logger) {
-    this.route = route;
-    route.keepChannels();
-    this.watches = new RemoteWatches({
-      clock,
-      logger,
-      ended: this.ended.signal,
-      onDirectorFailed: (director, error) => route.onDirectorFailed(director, error),
-    });
-    this.batchLeader = route.leader;
+  constructor(directors: Directors, clock: Clock, logger: Logger) {
+    this.directors = directors;
+    this.route = directors.route;
+    this.clock = clock;
+    this.watches = new RemoteWatches({ directors, clock, logger, ended: this.ended.signal });
+    this.batchLeader = this.route.director;
     const defaultOptions = (priority: WritePriority) => this.optionsOf(priority, ATTEMPT_MS);
     this.defaultOptions = {
       high: defaultOptions('high'),
@@ -47,18 +49,18 @@ export class RemoteBackend implements MetadataBackend {
 
   /** `HOST:PORT` of the director that the client considers the leader. */
   get leader(): string {
-    return this.route.leader.address;
+    return this.route.director.name;
   }
 
   execute(request: Uint8Array, timeoutMs: number, settle: CommandSettle, priority: WritePriority): void {
     this.batchers[priority].send(); // The puts that came before are sent first.
-    this.begin(this.route.leader, EXECUTE, request, timeoutMs, settle, priority);
+    this.begin(this.route.director, EXECUTE, request, timeoutMs, settle, priority);
   }
 
   executeShared(put: SharedPut, timeoutMs: number, priority: WritePriority): void {
-    if (this.batchLeader !== this.route.leader) {
+    if (this.batchLeader !== this.route.director) {
       for (const batcher of Object.values(this.batchers)) batcher.send();
-      this.batchLeader = this.route.leader;
+      this.batchLeader = this.route.director;
     }
     const batcher = this.batchers[priority];
     const isAlone = put.bytesMax > SHARED_BYTES_MAX; // A large put gains nothing from sharing a call.
@@ -74,7 +76,7 @@ export class RemoteBackend implements MetadataBackend {
     input.set(request, 1);
     const isForLeader = consistency !== 'eventual';
     this.begin(
-      isForLeader ? this.route.leader : this.route.near,
+      isForLeader ? this.route.director : this.directors.near,
       RANGE,
       input,
       timeoutMs,
@@ -85,15 +87,16 @@ export class RemoteBackend implements MetadataBackend {
   }
 
   watch(request: MetadataWatchRequest, signal: AbortSignal): AsyncIterable<WatchMessage> {
-    const director = this.route.near;
-    this.route.askForDirectors(director);
-    return this.watches.watch(director, request, signal);
+    return this.watches.watch(request, signal);
+  }
+
+  onNewHistory(listener: () => void): () => void {
+    return this.directors.onNewHistory(listener);
   }
 
   async close(): Promise<void> {
     if (this.ended.signal.aborted) return;
     this.ended.abort(RpcError.of('CLOSED', 'the metadata client was closed'));
-    this.route.releaseChannels();
   }
 
   private newBatcher(priority: WritePriority): CommandBatcher {
@@ -103,7 +106,7 @@ export class RemoteBackend implements MetadataBackend {
   }
 
   private optionsOf(priority: WritePriority, timeoutMs: number): CallOptions {
-    return { timeoutMs, onHeaders: this.route.onHeaders, ...callOptionsFor(priority) };
+    return { timeoutMs, onHeaders: this.onHeaders, ...callOptionsFor(priority) };
   }
 
   private begin(
@@ -120,7 +123,9 @@ export class RemoteBackend implements MetadataBackend {
       return;
     }
     const options = timeoutMs === ATTEMPT_MS ? this.defaultOptions[priority] : this.optionsOf(priority, timeoutMs);
-    this.route.begin(director, method, input, options, settle, isForLeader);
+    const attempt = new DirectorAttempt(this.route, director, this.clock.nowMs(), isForLeader, settle);
+    director.channel.begin(method, input, options, attempt);
+    this.route.refresh(director);
   }
 }
 

@@ -1,11 +1,11 @@
-import { type Clock, IdleTimer, type Logger, linkSignals, RpcError } from '../../../base/index.js';
+import { type Clock, IdleTimer, isTransient, type Logger, linkSignals, RpcError } from '../../../base/index.js';
+import type { Directors, KnownDirector } from '../../../discovery/index.js';
 import { type CallOptions, type Carrier, isMoved, methodRef, silenceLimitMs } from '../../../rpc/index.js';
 import type { MetadataWatchRequest } from '../../backend.js';
 import { checkWatchedRange } from '../../protocol/key-value.js';
 import { decodeWatchDeliveries, type WatchDelivery } from '../../protocol/shared-watch-codec.js';
 import { decodeWatchMessage, type WatchMessage } from '../../protocol/watch-codec.js';
 import { MetadataService } from '../../service.js';
-import type { KnownDirector } from '../requests/director-selector.js';
 import { isAtWatchLimit } from '../watch-limit.js';
 import { SharedStream } from './shared-stream.js';
 
@@ -14,7 +14,7 @@ export interface RemoteWatchesDependencies {
   readonly logger: Logger;
   /** Ends all watches with its reason. */
   readonly ended: AbortSignal;
-  onDirectorFailed(director: KnownDirector, error: RpcError): void;
+  readonly directors: Directors;
 }
 
 /**
@@ -27,6 +27,8 @@ export class RemoteWatches {
   private readonly streams = new Map<KnownDirector, SharedStream>();
   /** Until this time, new watches on a director use separate streams. */
   private readonly separateUntilMs = new WeakMap<KnownDirector, number>();
+  /** Receives the new watches after a director has reached its watch limit. */
+  private overflow: KnownDirector | undefined;
   private warnedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: RemoteWatchesDependencies) {
@@ -38,9 +40,12 @@ export class RemoteWatches {
    * The messages of a watch on one director. Start iterating immediately. @throws RpcError `KV_RESERVED`,
    * `KV_TOO_LARGE`
    */
-  watch(director: KnownDirector, request: MetadataWatchRequest, signal: AbortSignal): AsyncIterable<WatchMessage> {
+  watch(request: MetadataWatchRequest, signal: AbortSignal): AsyncIterable<WatchMessage> {
     // An oversized request would end the stream for all watches.
     checkWatchedRange(request.range);
+    const { directors } = this.deps;
+    const director = this.overflow?.isLost === false ? this.overflow : directors.near;
+    directors.route.refresh(director);
     const isSeparate = this.deps.clock.nowMs() < (this.separateUntilMs.get(director) ?? Number.NEGATIVE_INFINITY);
     return isSeparate
       ? this.watchSeparately(director, request, signal)
@@ -88,7 +93,7 @@ export class RemoteWatches {
       if (!forbidsSharing(RpcError.from(error))) throw error;
       this.separateUntilMs.set(director, this.deps.clock.nowMs() + SEPARATE_MS);
       // After this error each watch restarts from the revision that it has reached.
-      throw RpcError.of('CONNECTION_LOST', `watches cannot share a stream to ${director.address}`, { cause: error });
+      throw RpcError.of('CONNECTION_LOST', `watches cannot share a stream to ${director.name}`, { cause: error });
     }
   }
 
@@ -101,9 +106,15 @@ export class RemoteWatches {
   ): AsyncGenerator<readonly Delivery[], void, undefined> {
     const silent = new AbortController();
     const onSilence = (sinceMs: number): void => {
-      silent.abort(RpcError.of('CONNECTION_LOST', `director ${director.address} has stopped responding`));
-      director.onSilence('it has stopped responding', sinceMs);
+      silent.abort(RpcError.of('CONNECTION_LOST', `director ${director.name} has stopped responding`));
+      director.onSilence(sinceMs);
     };
+    let isAbandoned = false;
+    const abandon = (why: string): void => {
+      isAbandoned = true;
+      silent.abort(RpcError.of('CONNECTION_LOST', `the watch has left director ${director.name}: ${why}`));
+    };
+    director.watches.add(abandon);
     // Any traffic from the director proves that it is alive. Otherwise watches would abandon a director that is merely
     // busy.
     let carrier: Carrier = director.channel;
@@ -127,12 +138,13 @@ export class RemoteWatches {
         yield deliveries;
         listener.waitingSinceMs = clock.nowMs();
       }
-      if (!signal.aborted) throw RpcError.of('CONNECTION_LOST', `director ${director.address} ended the watch`);
+      if (!signal.aborted) throw RpcError.of('CONNECTION_LOST', `director ${director.name} ended the watch`);
     } catch (thrown) {
       const error = RpcError.from(silent.signal.aborted ? silent.signal.reason : thrown);
-      if (!forbidsSharing(error) && !isMoved(error)) this.onFailure(director, error);
+      if (!isAbandoned && !forbidsSharing(error) && !isMoved(error)) this.onFailure(director, error);
       throw error;
     } finally {
+      director.watches.delete(abandon);
       ending.unlink();
       starting.stop();
       stopListening?.();
@@ -140,8 +152,14 @@ export class RemoteWatches {
   }
 
   private onFailure(director: KnownDirector, error: RpcError): void {
-    if (isAtWatchLimit(error)) this.warn(director, error);
-    this.deps.onDirectorFailed(director, error);
+    const { directors } = this.deps;
+    if (isAtWatchLimit(error)) {
+      this.warn(director, error);
+      this.overflow = directors.after(director);
+    } else if (isTransient(error)) {
+      director.isLost = true;
+      directors.search();
+    }
   }
 
   /**
@@ -152,7 +170,7 @@ export class RemoteWatches {
     if (nowMs - this.warnedAtMs < WARN_MS) return;
     this.warnedAtMs = nowMs;
     this.deps.logger.warn(
-      { director: director.address, reason, cause: message },
+      { director: director.name, reason, cause: message },
       'a director has reached its watch limit',
     );
   }

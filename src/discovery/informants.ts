@@ -1,6 +1,6 @@
-import { backoffMs, type Clock, formatAddress, type Random, sample } from '../../base/index.js';
-import { NodeService } from '../../node/index.js';
-import { type ChannelPool, type ChannelTarget, methodRef } from '../../rpc/index.js';
+import { backoffMs, type Clock, formatAddress, type Random, sample } from '../base/index.js';
+import { NodeService } from '../node/index.js';
+import { type ChannelPool, type ChannelTarget, methodRef } from '../rpc/index.js';
 
 export interface InformantsDependencies {
   readonly channels: ChannelPool;

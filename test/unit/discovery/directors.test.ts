@@ -1,14 +1,20 @@
 import { expect } from 'chai';
-import { formatAddress, nodeId, Prng, parseAddress, RpcError } from '../../../../src/base/index.js';
-import { DirectorLocator, type LocatorDependencies } from '../../../../src/registry/client/director-locator.js';
-import type { ChannelPool, ChannelTarget } from '../../../../src/rpc/index.js';
-import { SimulatedClock } from '../../../../src/testing/index.js';
+import { formatAddress, nodeId, Prng, parseAddress, RpcError, silentLogger } from '../../../src/base/index.js';
+import { Directors, type DirectorsDependencies } from '../../../src/discovery/index.js';
+import type { ChannelTarget, NodeChannel } from '../../../src/rpc/index.js';
+import { SimulatedClock } from '../../../src/testing/index.js';
 
 type Answer = 'silent' | 'ready' | 'noLeader' | 'soon';
 
-function locatorOf(seeds: readonly string[], deps: Partial<LocatorDependencies> = {}, first = 0): DirectorLocator {
-  const defaults = { channels: {} as ChannelPool, clock: new SimulatedClock(), random: new Prng('locator') };
-  return new DirectorLocator({ ...defaults, directors: seeds.map(parseAddress), ...deps }, first);
+function directorsOf(seeds: readonly string[], deps: Partial<DirectorsDependencies> = {}): Directors {
+  const defaults = { clock: new SimulatedClock(), random: new Prng('locator'), logger: silentLogger };
+  return new Directors({ ...defaults, open: opener(async () => ({})), seeds: seeds.map(parseAddress), ...deps });
+}
+
+/** Opens channels whose calls are answered by `ask`. */
+function opener(ask: (target: ChannelTarget) => Promise<unknown>, isAffordable = true) {
+  const unused = { connect() {}, onSilence() {}, rttMs: () => 0, heardMs: 0, drain: async () => true };
+  return (target: ChannelTarget) => ({ ...unused, isAffordable, unary: () => ask(target) }) as unknown as NodeChannel;
 }
 
 function workersAt(...addresses: string[]) {
@@ -32,12 +38,12 @@ async function reach(answers: Record<string, Answer>, latencyMs = 5, known = ans
           });
       }),
   };
-  const directors = locatorOf(Object.keys(known), {
-    channels: { ...channels, isAffordable: () => true } as unknown as ChannelPool,
+  const directors = directorsOf(Object.keys(known), {
+    open: opener(channels.ask),
     clock,
     workers: () => workersAt('w:1'),
   });
-  if (isLost) directors.next();
+  if (isLost) directors.use(directors.next());
   const { signal } = new AbortController();
   let text = '';
   const ended = (what: string): void => {
@@ -87,21 +93,21 @@ describe('the search for a director', () => {
   });
 });
 
-function listOf(first: number, ...seeds: string[]): DirectorLocator {
-  return locatorOf(seeds, {}, first);
+function listOf(...seeds: string[]): Directors {
+  return directorsOf(seeds);
 }
 
-function take(list: DirectorLocator, count: number): string[] {
+function take(list: Directors, count: number): string[] {
   return Array.from({ length: count }, () => formatAddress(list.next()));
 }
 
 describe('the list of directors', () => {
-  it('returns the directors in rotation, starting with the given one', () => {
-    expect(take(listOf(1, 'a:1', 'b:1', 'c:1'), 4)).to.deep.equal(['b:1', 'c:1', 'a:1', 'b:1']);
+  it('returns the directors in rotation', () => {
+    expect(take(listOf('b:1', 'c:1', 'a:1'), 4)).to.deep.equal(['b:1', 'c:1', 'a:1', 'b:1']);
   });
 
   it('keeps its seeds, and replaces what it has learned before', () => {
-    const list = listOf(0, 'a:1');
+    const list = listOf('a:1');
     list.learn(['a:1', 'b:1', '[::1]:7']);
     expect(String(list)).to.equal('a:1, b:1, [::1]:7');
     list.learn(['c:1']);
@@ -111,7 +117,7 @@ describe('the list of directors', () => {
   });
 
   it('continues after the current director when it learns new ones', () => {
-    const list = listOf(0, 'a:1');
+    const list = listOf('a:1');
     expect(take(list, 1)).to.deep.equal(['a:1']);
     list.learn(['a:1', 'b:1', 'c:1']);
     expect(take(list, 3)).to.deep.equal(['b:1', 'c:1', 'a:1']);
@@ -121,7 +127,7 @@ describe('the list of directors', () => {
   });
 
   it('returns an address that was suggested before those that were tried already', () => {
-    const list = listOf(0, 'a:1', 'b:1');
+    const list = listOf('a:1', 'b:1');
     expect(take(list, 3)).to.deep.equal(['a:1', 'b:1', 'a:1']);
     list.suggest(['c:1', 'b:1']);
     expect(take(list, 4)).to.deep.equal(['c:1', 'b:1', 'a:1', 'c:1']);
@@ -129,8 +135,19 @@ describe('the list of directors', () => {
     expect(String(list)).to.equal('a:1, b:1, d:1, c:1');
   });
 
+  it('has only those that are named now, the seeds and the one in use, however often all have moved', () => {
+    const list = listOf('a:1');
+    for (let port = 100; port < 1_000; port += 3) {
+      const names = [port, port + 1, port + 2].map((each) => `b:${each}`);
+      list.learn(names);
+      list.use(parseAddress(`b:${port}`));
+      expect([...list.all()].map(({ name }) => name)).to.include.members(['a:1', ...names]);
+      expect([...list.all()]).to.have.length.at.most(5);
+    }
+  });
+
   it('ignores malformed addresses, and those beyond its limit', () => {
-    const list = listOf(0, 'a:1');
+    const list = listOf('a:1');
     list.learn(['', 'b', 'b:0', 'b:99999', 'b:1:1', 'http://b:1', 'b:2']);
     expect(String(list)).to.equal('a:1, b:2');
     list.learn(Array.from({ length: 64 }, (_, port) => `b:${port + 1}`));
@@ -147,8 +164,8 @@ describe('the query for director addresses', () => {
       return { directors };
     };
     const workers = () => workersAt(...answers.map((_, at) => `w:${at + 1}`));
-    const locator = locatorOf(['seed:1'], {
-      channels: { ask, isAffordable: () => true } as unknown as ChannelPool,
+    const locator = directorsOf(['seed:1'], {
+      open: opener(ask),
       workers,
     });
     await locator.askOthers([]);
@@ -174,8 +191,8 @@ describe('the query for director addresses', () => {
       return {};
     };
     const resolve = async () => ['10.0.0.1', '10.0.0.2'];
-    const locator = locatorOf(['directors:1'], {
-      channels: { ask, isAffordable: () => true } as unknown as ChannelPool,
+    const locator = directorsOf(['directors:1'], {
+      open: opener(ask),
       clock,
       resolve,
     });
@@ -192,8 +209,8 @@ describe('the query for director addresses', () => {
     const ask = async ({ address }: ChannelTarget) => {
       throw address.host === 'a' ? RpcError.of('DEADLINE', 'no answer') : RpcError.of('UNAUTHENTICATED', 'unknown_ca');
     };
-    const locator = locatorOf(['a:1', 'b:1'], {
-      channels: { ask, isAffordable: () => true } as unknown as ChannelPool,
+    const locator = directorsOf(['a:1', 'b:1'], {
+      open: opener(ask),
     });
     const { signal } = new AbortController();
     await locator.find(0, signal);
@@ -203,7 +220,7 @@ describe('the query for director addresses', () => {
 
   it('does not wait for a resolver that is silent', async () => {
     const resolve = () => new Promise<string[]>(() => undefined);
-    const locator = locatorOf(['directors:1'], { resolve, gossipedDirectors: () => ['a:1'] });
+    const locator = directorsOf(['directors:1'], { resolve, gossipedDirectors: () => ['a:1'] });
     expect(await locator.askOthers([])).to.equal(1);
   });
 });
@@ -218,13 +235,14 @@ describe('repeated searches while no director has a leader', () => {
       if (answers.get(address.host) === 'silent') await new Promise(() => undefined);
       if (answers.get(address.host) !== 'ready') throw RpcError.of('NO_LEADER', 'no leader');
     };
-    const channels = { ask, isAffordable: () => false } as unknown as ChannelPool;
-    const directors = locatorOf(seeds, { channels, clock });
+    const directors = directorsOf(seeds, { open: opener(ask, false), clock });
     directors.use(parseAddress('a:1'));
     /** Returns the hosts that one search has probed. */
     const search = async (): Promise<string> => {
-      directors.find(1, new AbortController().signal).catch(() => undefined);
+      const ended = new AbortController();
+      directors.find(1, ended.signal).catch(() => undefined);
       await clock.advance(1_000);
+      ended.abort();
       return probed.splice(0).join('');
     };
     return { answers, search };

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
-import { Prng } from '../../../../src/base/index.js';
-import { Informants } from '../../../../src/registry/client/informants.js';
-import type { ChannelPool, ChannelTarget } from '../../../../src/rpc/index.js';
-import { SimulatedClock } from '../../../../src/testing/index.js';
+import { Prng } from '../../../src/base/index.js';
+import { Informants } from '../../../src/discovery/informants.js';
+import type { ChannelPool, ChannelTarget } from '../../../src/rpc/index.js';
+import { SimulatedClock } from '../../../src/testing/index.js';
 
 const WORKERS = Array.from({ length: 100 }, (_, at) => ({ address: { host: 'w', port: at + 1 } }) as ChannelTarget);
 

@@ -2,21 +2,18 @@ import {
   type Clock,
   deferred,
   formatAddress,
+  offAbort,
+  onAbort,
   operationError,
   processHealth,
   type RpcError,
   type SocketAddress,
   type Timer,
-} from '../../base/index.js';
-import { type ChannelPool, type ChannelTarget, methodRef } from '../../rpc/index.js';
-import { RegistryService } from '../service.js';
+} from '../base/index.js';
+import { type ChannelPool, type MethodRef, unary } from '../rpc/index.js';
+import { anyDirectorAt } from './known-director.js';
 
-/** The target of a channel to whichever director is at an address. */
-export function anyDirectorAt(address: SocketAddress): ChannelTarget {
-  return { address, role: 'director', id: undefined };
-}
-
-/** What a search uses of its `DirectorLocator`. */
+/** What a search uses of its `Directors`. */
 interface Candidates {
   readonly size: number;
   readonly lacksLeader: boolean;
@@ -43,13 +40,18 @@ interface SearchOptions {
  * While no director has a leader, all nodes search again and again, and their probes would delay the election. So a search
  * then ends when half of the directors, rounded down, have confirmed it. Two searches still reach any majority.
  */
-export class DirectorProbeRace {
-  readonly found = deferred<SocketAddress>();
+export class ProbeRace {
+  readonly startedMs: number;
+  /** The directors that have rejected a probe, and so are alive. */
+  readonly answering: SocketAddress[] = [];
   /** Whether a probe has succeeded. */
   hasSucceeded = false;
+  private readonly found = deferred<SocketAddress>();
   private readonly options: SearchOptions;
   private readonly first: SocketAddress;
   private readonly ended = new AbortController();
+  /** The callers of {@link wait}. */
+  private waiters = 0;
   /** Known directors that were not probed yet. */
   private left: number;
   /** Probes in flight. */
@@ -67,6 +69,7 @@ export class DirectorProbeRace {
 
   constructor(options: SearchOptions, first: SocketAddress, isLost: boolean) {
     this.options = options;
+    this.startedMs = options.clock.nowMs();
     this.first = first;
     this.isLost = isLost;
     this.left = options.directors.size;
@@ -74,8 +77,23 @@ export class DirectorProbeRace {
     this.ask(first);
   }
 
-  end(): void {
-    this.ended.abort();
+  get isRunning(): boolean {
+    return !this.ended.signal.aborted;
+  }
+
+  /** Returns the result, or the first address if `signal` is aborted. The search ends when nobody waits for it. */
+  async wait(signal: AbortSignal): Promise<SocketAddress> {
+    const aborted = deferred<SocketAddress>();
+    const stop = (): void => aborted.resolve(this.first);
+    onAbort(signal, stop);
+    this.waiters += 1;
+    try {
+      return await Promise.race([this.found.promise, aborted.promise]);
+    } finally {
+      offAbort(signal, stop);
+      this.waiters -= 1;
+      if (this.waiters === 0) this.ended.abort();
+    }
   }
 
   private ask(address: SocketAddress): void {
@@ -92,6 +110,7 @@ export class DirectorProbeRace {
       if (address === this.first) this.error = error;
       else if (error.reason === 'UNAUTHENTICATED') this.rejection ??= error;
       if (error.reason === 'UNAUTHENTICATED') this.options.onRejection?.();
+      if (REJECTIONS.includes(error.reason)) this.answering.push(address);
       if (error.reason === 'NO_LEADER') this.onLeaderless(address);
       else this.options.withoutLeader.delete(formatAddress(address));
       askNext();
@@ -180,7 +199,8 @@ export class DirectorProbeRace {
   }
 }
 
-const READY = methodRef(RegistryService, 'ready');
+const READY: MethodRef = { name: 'flotilla.registry.ready', definition: unary({ idempotent: true }) };
+const REJECTIONS: readonly string[] = ['NO_LEADER', 'STARTING', 'DRAINING', 'OVERLOADED'];
 /**
  * The delay between attempts that RFC 8305 recommends (section 5), and the minimum. A worker that has lost its director
  * has little time.

@@ -1,0 +1,207 @@
+import { type Clock, processHealth, REASONS, type RpcError, type Timer } from '../base/index.js';
+import { type CallOptions, type MethodRef, unary } from '../rpc/index.js';
+import type { DirectorCall, KnownDirector } from './known-director.js';
+
+/** What a route uses of its `Directors`. */
+export interface RoutedDirectors {
+  readonly near: KnownDirector;
+  all(): Iterable<KnownDirector>;
+  named(name: string): KnownDirector | undefined;
+  after(director: KnownDirector): KnownDirector;
+  learn(names: readonly string[]): void;
+  /** Begins a search for a director that answers. */
+  search(): void;
+}
+
+/**
+ * Chooses the director for requests that only the leader can execute, and moves overdue calls to a better one instead of
+ * waiting for their timeout. Any director passes such a request on, so the route leads directly to the leader only while that
+ * answers this node.
+ */
+export class LeaderRoute {
+  /** Whether the director that was asked last knows no leader. */
+  isLeaderless = false;
+  private readonly directors: RoutedDirectors;
+  private readonly clock: Clock;
+  /** The leader according to the directors. */
+  private leader: KnownDirector | undefined;
+  /** The highest term for which a director has named a leader. */
+  private term = 0;
+  /** Whether the node connects to the leader. That does not pay for jobs, because the leader would get all workers. */
+  private isDirect = false;
+  private checkTimer: Timer | undefined;
+  private lastAsked: KnownDirector | undefined;
+  private isAsking = false;
+
+  constructor(directors: RoutedDirectors, clock: Clock) {
+    this.directors = directors;
+    this.clock = clock;
+  }
+
+  /** The director that receives the next request. */
+  get director(): KnownDirector {
+    if (this.leader?.isUsable === true) return this.leader;
+    const { near } = this.directors;
+    return near.isUsable ? near : ([...this.directors.all()].find(({ isUsable }) => isUsable) ?? near);
+  }
+
+  /** Watches a call until it is removed from `director.calls`. */
+  track(director: KnownDirector, call: DirectorCall): void {
+    director.calls.add(call);
+    this.scheduleCheck();
+  }
+
+  /** Lets the route lead directly to the leader, and asks `director` for it and the others every few seconds. */
+  refresh(director: KnownDirector): void {
+    this.isDirect = true;
+    this.probe(director, REFRESH_MS);
+  }
+
+  /** Connects to the leader that a director has named. Requests go there once it has answered. */
+  follow(name: string): void {
+    const leader = this.directors.named(name);
+    if (leader === undefined) return;
+    const isNew = leader !== this.leader;
+    this.leader = leader;
+    leader.isSuspected = false;
+    if (!leader.isUsable) this.probe(leader, isNew ? 0 : REFRESH_MS);
+  }
+
+  /** Draws the conclusions from a call that has failed at `director`. */
+  onFailure(director: KnownDirector, { reason, maybeExecuted }: RpcError): void {
+    const { arrived, againstPeer } = REASONS[reason];
+    // With `maybeExecuted`, the call was only interrupted by a change of the leader.
+    const lacksLeader = reason === 'NO_LEADER' && !maybeExecuted;
+    if (!director.isConnected || reason === 'DRAINING' || reason === 'STARTING') {
+      director.isLost = true;
+      this.directors.search();
+    } else if (lacksLeader || againstPeer || arrived === 'no' || arrived === 'atNode') {
+      director.isSuspected = true;
+      this.askAnother(director);
+    }
+  }
+
+  /** Forgets the leader of another history, whose terms may be higher. */
+  reset(): void {
+    this.leader = undefined;
+    this.term = 0;
+  }
+
+  /** Lets the connections close that the node does not need between calls. */
+  releaseIdle(): void {
+    for (const director of this.directors.all()) {
+      const isKept = director === this.directors.near || (director === this.leader && !director.isLost);
+      if (!isKept && !director.isBusy) director.release();
+    }
+  }
+
+  private scheduleCheck(): void {
+    this.checkTimer ??= this.clock.setTimer(CHECK_MS, () => this.check(), { unref: true });
+  }
+
+  /** Runs while calls are pending. */
+  private check(): void {
+    this.checkTimer = undefined;
+    const { near } = this.directors;
+    for (const director of [...this.directors.all()]) {
+      if (director.calls.size > 0) this.scheduleCheck();
+      if (this.isOverdue(director)) this.onOverdue(director);
+    }
+    if (near.isSuspected) this.probe(near, PROBE_PAUSE_MS);
+    this.moveOverdueCalls();
+    this.releaseIdle();
+  }
+
+  /** All calls are late while the leader is slow, so lateness alone must add little load, and no connection for jobs. */
+  private onOverdue(director: KnownDirector): void {
+    this.probe(director, PROBE_PAUSE_MS);
+    if (!director.isConnected) director.isLost = true;
+    if (director.isLost) this.directors.search();
+    if (director.isSuspected || (this.isDirect && director === this.director)) this.askAnother(director);
+  }
+
+  private isOverdue({ calls: [oldest] }: { readonly calls: Iterable<DirectorCall> }): boolean {
+    return oldest !== undefined && this.clock.nowMs() - oldest.startedMs >= OVERDUE_MS;
+  }
+
+  private moveOverdueCalls(): void {
+    const better = this.director;
+    if (!better.isUsable) return;
+    for (const director of [...this.directors.all()]) {
+      const isWorse = director !== better && (better === this.leader || !director.isUsable);
+      if (!isWorse || !this.isOverdue(director)) continue;
+      for (const call of [...director.calls]) if (call.isForLeader) call.abandon(`${better.name} is used instead`);
+    }
+  }
+
+  /** Checks whether a director answers, unless it was probed within `pauseMs`. */
+  private probe(director: KnownDirector, pauseMs: number): void {
+    const askedMs = this.clock.nowMs();
+    if (askedMs - director.probedMs < pauseMs) return;
+    director.probedMs = Number.POSITIVE_INFINITY;
+    const timeoutMs = Math.round(processHealth(this.clock).scale(PROBE_TIMEOUT_MS));
+    const settle = {
+      resolve: (reply: unknown) => {
+        director.probedMs = askedMs;
+        this.onReply(director, reply);
+      },
+      reject: (error: RpcError) => {
+        director.probedMs = askedMs;
+        if (error.reason === 'DEADLINE') director.onSilence(askedMs);
+        director.isLost = true;
+        if (director === this.directors.near) this.directors.search();
+      },
+    };
+    director.channel.connect();
+    director.channel.begin(LEADER, {}, { timeoutMs, priority: 'control' }, settle);
+  }
+
+  /** Asks the directors other than `late` for the leader, one after another. */
+  private askAnother(late: KnownDirector): void {
+    const next = this.directors.after(this.lastAsked ?? late);
+    const asked = next === late ? this.directors.after(late) : next;
+    if (this.isAsking || asked === late) return;
+    this.lastAsked = asked;
+    this.isAsking = true;
+    const settle = {
+      resolve: (reply: unknown) => {
+        this.isAsking = false;
+        this.onReply(asked, reply);
+      },
+      reject: () => {
+        this.isAsking = false;
+      },
+    };
+    asked.channel.begin(LEADER, { waitMs: LEADER_WAIT_MS, former: late.name }, ASK_OPTIONS, settle);
+    this.scheduleCheck();
+  }
+
+  /** Applies a director's report of the leader and the other directors. Malformed fields are ignored. */
+  private onReply(director: KnownDirector, reply: unknown): void {
+    const { leader, term, directors } = (reply ?? {}) as Readonly<Record<string, unknown>>;
+    if (Array.isArray(directors)) this.directors.learn(directors.filter((name) => typeof name === 'string'));
+    const isCurrent = typeof leader === 'string' && typeof term === 'number' && term >= this.term;
+    this.isLeaderless = typeof leader !== 'string';
+    director.isLost = false;
+    director.isSuspected = !isCurrent;
+    if (!isCurrent) return;
+    // A deposed leader may not know it yet.
+    if (this.leader !== undefined && this.leader !== director && this.leader.name !== leader) {
+      this.leader.isSuspected = true;
+    }
+    this.term = term;
+    if (this.isDirect) this.follow(leader);
+    this.moveOverdueCalls();
+  }
+}
+
+const LEADER: MethodRef = { name: 'flotilla.metadata.leader', definition: unary({ idempotent: true }) };
+const ASK_OPTIONS: CallOptions = { timeoutMs: 500, priority: 'control' };
+/** A director that knows of no other leader replies as soon as one is elected, or after this time. */
+const LEADER_WAIT_MS = 400;
+/** Even a busy director replies sooner. */
+const PROBE_TIMEOUT_MS = 1_000;
+const PROBE_PAUSE_MS = 1_000;
+const REFRESH_MS = 5_000;
+const CHECK_MS = 100;
+const OVERDUE_MS = 250;
