@@ -114,11 +114,7 @@ async function runRestore(file: string, { data, json }: RestoreFlags): Promise<n
 function afterRestore(file: string, data: string, { header, etcd }: Restorable): string {
   const lines = [`prepared ${data} with revision ${header.revision} of ${file}`];
   if (etcd !== undefined) {
-    const history = `history from revision ${Math.max(1, etcd.compactRevision)}`;
-    lines.push(
-      `imported from etcd: keys ${etcd.keys}, leases ${etcd.leases}, ${history}`,
-      ...etcd.notes.map(escapeText),
-    );
+    lines.push(`imported from etcd: keys ${etcd.keys}, leases ${etcd.leases}`, ...etcd.notes.map(escapeText));
   }
   const etcdFlag = etcd === undefined ? '' : ' --etcd HOST:PORT --no-auto-compact';
   return [

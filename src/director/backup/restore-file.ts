@@ -14,7 +14,6 @@ export interface Restorable {
 }
 
 export interface EtcdSummary {
-  readonly compactRevision: number;
   readonly keys: number;
   readonly leases: number;
   readonly notes: readonly string[];

@@ -11,8 +11,6 @@ import { LeaseIds } from './lease-ids.js';
 
 export interface ImportedSnapshot {
   readonly state: StateBuilder;
-  /** History before this revision is compacted; 0 if none is. */
-  readonly compactRevision: number;
   /** Numbers of the users' keys in the latest revision, and of the leases. */
   readonly keys: number;
   readonly leases: number;
@@ -71,7 +69,6 @@ class Import {
   private readonly database: BoltReader;
   private readonly state = new StateBuilder();
   private readonly leaseIds = new LeaseIds();
-  private readonly records = new Set<string>();
   private compactRevision = 0;
 
   constructor(database: BoltReader) {
@@ -84,54 +81,37 @@ class Import {
   }
 
   readHistory(onProgress: () => void): void {
-    const { database, state } = this;
+    const { database } = this;
     let reportedBytes = 0;
     for (const entry of database.entries('key')) {
       const revision = revisionOf(entry.key);
-      this.markFirstRevision(revision);
-      if (revision > Math.max(state.revision + 1, this.compactRevision)) {
-        throw damaged(`revision ${state.revision + 1} is missing`);
-      }
+      if (revision > this.lastRevision + 1) throw damaged(`revision ${this.lastRevision + 1} is missing`);
       // `etcdutl snapshot restore --bump-revision` leaves an empty entry at the revision that it compacts.
       if (entry.value.length > 0 || revision > this.compactRevision) this.readChange(revision, entry);
       if (database.readBytes < reportedBytes + PART_BYTES) continue;
       reportedBytes = database.readBytes;
       onProgress();
     }
-    this.markFirstRevision(Number.POSITIVE_INFINITY);
   }
 
   finish(release: string, notes: readonly string[]): ImportedSnapshot {
-    const { state, compactRevision } = this;
+    const { state, lastRevision } = this;
     const leases = this.readLeases();
     const accounts = importedAuthRecords(readAccounts(this.database));
-    // Lower levels have smaller values, and their first command would drop the events of the compacted revision.
+    // Lower levels have smaller values.
     const level = levelPut({ level: COMMAND_LEVEL, version: release });
     const records = [level, ...this.leaseIds.records(), ...accounts.records];
-    for (const { key, value } of records) this.addRecord(key, state.revision, value);
-    state.finish(compactRevision);
+    for (const { key, value } of records) {
+      state.change(key, lastRevision, { createRevision: lastRevision, version: 1, lease: 0, value });
+    }
+    state.dropHistory();
     this.checkSize();
-    return {
-      state,
-      compactRevision,
-      keys: state.keyCount - this.records.size,
-      leases,
-      notes: [...accounts.notes, ...notes],
-    };
+    return { state, keys: state.keyCount - records.length, leases, notes: [...accounts.notes, ...notes] };
   }
 
-  /**
-   * In the metadata every revision has a change. etcd's revision 1 has none, and a compaction may have removed the deletions of
-   * its own revision, so the first revision of the history gets a record that clients do not see.
-   */
-  private markFirstRevision(next: number): void {
-    const first = Math.max(1, this.compactRevision);
-    if (next >= first && this.state.revision < first) this.addRecord(SOURCE_KEY, first, Buffer.from('etcd'));
-  }
-
-  private addRecord(key: string, revision: number, value: Uint8Array): void {
-    this.records.add(key);
-    this.state.change(key, revision, { createRevision: revision, version: 1, lease: 0, value });
+  /** An empty etcd has revision 1, and a compaction may have removed the changes of the last revisions. */
+  private get lastRevision(): number {
+    return Math.max(1, this.compactRevision, this.state.revision);
   }
 
   private readChange(revision: number, entry: BoltEntry): void {
@@ -152,8 +132,8 @@ class Import {
   private checkSize(): void {
     const { bytes, bytesMax } = this.state;
     if (bytes <= bytesMax) return;
-    const what = `its keys and values, including their history, exceed ${bytesMax / 2 ** 20} MiB`;
-    throw unsupported(what, 'delete keys or compact the history');
+    const what = `its keys and values exceed ${bytesMax / 2 ** 20} MiB`;
+    throw unsupported(what, 'delete keys and compact the history');
   }
 
   /** As when etcd restarts, a lease begins again with its whole TTL, or with what remained at its last checkpoint. */
@@ -204,7 +184,6 @@ function unsupported(what: string, remedy: string): FlotillaError {
 
 const REJECTED = 'the etcd snapshot cannot be imported';
 const COPIED_NOTE = 'the file has no checksum; a copy of member/snap/db is complete only if etcd had shut down cleanly';
-const SOURCE_KEY = `${RESERVED_PREFIX}imported/source`;
 const COMPACTION_KEYS = ['finishedCompactRev', 'scheduledCompactRev'];
 const LEASES_MAX = LIMITS.kvLeasesMax - LIMITS.kvClusterLeases;
 /** Leaves as many revisions again below the largest safe integer. */

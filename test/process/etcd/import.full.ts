@@ -13,28 +13,23 @@ async function post(endpoint: string, path: string, request: object): Promise<Js
   return (await response.json()) as Json;
 }
 
-async function eventsFrom(endpoint: string, from: number, to: number): Promise<Json[]> {
-  const body = JSON.stringify({ create_request: { ...ALL, start_revision: from, prev_kv: true } });
+/** The message after the one that confirms a watch. */
+async function firstOfWatch(endpoint: string, from: number): Promise<Json | undefined> {
+  const body = JSON.stringify({ create_request: { ...ALL, start_revision: from } });
   const response = await fetch(`http://${endpoint}/v3/watch`, { method: 'POST', body });
-  const events: { kv: { mod_revision: string } }[] = [];
   let text = '';
   for await (const part of response.body!) {
-    const lines = (text + Buffer.from(part).toString()).split('\n');
-    text = lines.pop() ?? '';
-    for (const { result } of lines.map((line) => JSON.parse(line))) {
-      expect(result.canceled, 'the watch is cancelled').to.not.equal(true);
-      events.push(...(result.events ?? []));
-    }
-    if (Number(events.at(-1)?.kv.mod_revision) >= to) break;
+    text += Buffer.from(part).toString();
+    if (text.split('\n').length > 2) break;
   }
-  return events;
+  return JSON.parse(text.split('\n')[1]!).result;
 }
 
 const b64 = (text: string): string => Buffer.from(text, 'latin1').toString('base64');
 const ALL = { key: b64('\u0001'), range_end: b64('\0') };
 
-/** Returns the revision of the compaction, which has a deletion, the last revision, and the ID of a lease with a key. */
-async function fill(etcd: string): Promise<{ compacted: number; last: number; lease: string }> {
+/** Returns the last revision, and the ID of a lease with a key. */
+async function fill(etcd: string): Promise<{ last: number; lease: string }> {
   const write = async (path: string, request: object) =>
     Number(((await post(etcd, path, request)).header as Json).revision);
   const put = (key: string, value: string, more = {}) => write('kv/put', { key: b64(key), value: b64(value), ...more });
@@ -58,22 +53,15 @@ async function fill(etcd: string): Promise<{ compacted: number; last: number; le
   await put('leased', 'x', { lease: lease.ID });
   const last = await put('large', 'x'.repeat(1_400_000));
   await post(etcd, 'kv/compaction', { revision: compacted, physical: true });
-  return { compacted, last, lease: lease.ID as string };
+  return { last, lease: lease.ID as string };
 }
 
-/** All that clients can read about the imported revisions. */
-async function contentOf(
-  endpoint: string,
-  { compacted, last, lease }: Awaited<ReturnType<typeof fill>>,
-): Promise<Json> {
-  const ranges: unknown[] = [];
-  for (let revision = compacted - 1; revision <= last; revision += 1) {
-    const { kvs, message } = await post(endpoint, 'kv/range', { ...ALL, revision });
-    ranges.push(kvs ?? message);
-  }
+/** All that clients can read about the imported state. */
+async function contentOf(endpoint: string, { lease }: Awaited<ReturnType<typeof fill>>): Promise<Json> {
+  const { kvs } = await post(endpoint, 'kv/range', ALL);
   const { ID, grantedTTL, keys } = await post(endpoint, 'lease/timetolive', { ID: lease, keys: true });
   const leases = ((await post(endpoint, 'lease/leases', {})).leases as Json[]).map((one) => one.ID).sort();
-  return { ranges, events: await eventsFrom(endpoint, compacted, last), lease: { ID, grantedTTL, keys }, leases };
+  return { kvs, lease: { ID, grantedTTL, keys }, leases };
 }
 
 describe('flotilla restore with the data of a real etcd', () => {
@@ -88,15 +76,19 @@ describe('flotilla restore with the data of a real etcd', () => {
 
   afterEach(() => migration.close());
 
-  it('serves the same revisions, events and leases from a snapshot, and continues from there', async () => {
+  it("serves the same keys, revisions and leases from a snapshot, and uses none of etcd's later revisions", async () => {
     const filled = await fill(migration.source);
     const before = await contentOf(migration.source, filled);
     await migration.save();
+    const lost = Number(((await post(migration.source, 'kv/put', { key: b64('lost') })).header as Json).revision);
     await migration.stopEtcd();
     const { stdout } = await migration.startDirectors(migration.snapshot, ['d1'], '--etcd-http-writes');
     expect(stdout).to.contain(`revision ${filled.last} `).and.contain('keys 103, leases 2');
     const target = migration.targets.get('d1')!;
     expect(await contentOf(target, filled)).to.deep.equal(before);
+    expect(await firstOfWatch(target, lost + 1))
+      .to.include({ canceled: true })
+      .and.have.property('compact_revision');
 
     const { lease } = filled;
     // The snapshot for rolling back to etcd has the same ID, as the key of the lease.
@@ -110,7 +102,7 @@ describe('flotilla restore with the data of a real etcd', () => {
       compare: [{ target: 'LEASE', key: b64('leased'), lease }],
       success: [{ request_put: { key: b64('leased/too'), lease } }],
     });
-    expect([succeeded, Number((header as Json).revision) > filled.last]).to.deep.equal([true, true]);
+    expect([succeeded, Number((header as Json).revision) > lost]).to.deep.equal([true, true]);
     const { key } = await post(target, 'lock/lock', { name: b64('leased/lock'), lease });
     expect(key).to.equal(b64(`leased/lock/${BigInt(lease).toString(16)}`));
     const leased = { key: b64('leased'), range_end: b64('leasee'), count_only: true };

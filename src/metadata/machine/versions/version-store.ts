@@ -77,9 +77,13 @@ export class VersionStore {
    * previously attached to; 0 for none.
    */
   put(name: string, value: Uint8Array, lease: number): number {
+    return this.putValue(this.findOrAddKey(name), value, 0, value.length, lease);
+  }
+
+  /** The number of a key. If the key is new, the caller has to give it a version. */
+  findOrAddKey(name: string): number {
     const found = this.keys.find(name);
-    const key = found === NO_ROW ? this.keys.add(name) : found;
-    return this.putValue(key, value, 0, value.length, lease);
+    return found === NO_ROW ? this.keys.add(name) : found;
   }
 
   /** Like {@link put}, for an encoded put without a lease. */

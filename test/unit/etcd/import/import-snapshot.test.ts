@@ -21,14 +21,14 @@ async function restore(bytes: Buffer) {
   return { header, etcd: etcd!, machine, checksum, steps: [...steps] };
 }
 
-function itemsAt(machine: KvMachine, revision = 0) {
-  const op = { type: 'range', range: ALL_KEYS, limit: 0, revision, keysOnly: false, countOnly: false } as const;
+function itemsAt(machine: KvMachine) {
+  const op = { type: 'range', range: ALL_KEYS, limit: 0, revision: 0, keysOnly: false, countOnly: false } as const;
   return machine.range(op).items;
 }
 
 /** Each key as `key=value create/mod/version`. */
-function keysAt(machine: KvMachine, revision = 0): string[] {
-  return itemsAt(machine, revision).map(
+function keysAt(machine: KvMachine): string[] {
+  return itemsAt(machine).map(
     (item) => `${item.key}=${Buffer.from(item.value)} ${item.createRevision}/${item.modRevision}/${item.version}`,
   );
 }
@@ -50,17 +50,12 @@ const HISTORY = [
 const WIDE = 0x694d_7f3a_91c2_b305n;
 
 describe('etcd: importing a snapshot', () => {
-  it('keeps every revision, with the versions of the keys', async () => {
+  it('keeps the latest state with its revisions and versions, and no history', async () => {
     const { header, etcd, machine } = await restore(await snapshot({ key: HISTORY }));
     expect([header.revision, machine.revision]).to.deep.equal([5, 5]);
-    expect(etcd).to.deep.equal({ compactRevision: 0, keys: 2, leases: 0, notes: [] });
-    expect([1, 2, 3, 4, 5].map((revision) => keysAt(machine, revision))).to.deep.equal([
-      [],
-      ['b=one 2/2/1'],
-      ['a=x 3/3/1', 'b=two 2/3/2'],
-      ['a=x 3/3/1'],
-      ['a=x 3/3/1', 'b=again 5/5/1'],
-    ]);
+    expect(etcd).to.deep.equal({ keys: 2, leases: 0, notes: [] });
+    expect(keysAt(machine)).to.deep.equal(['a=x 3/3/1', 'b=again 5/5/1']);
+    expect(machine).to.include({ compactRevision: 5, historyBytes: 0 });
   });
 
   it('begins at revision 1 for an empty etcd', async () => {
@@ -68,12 +63,10 @@ describe('etcd: importing a snapshot', () => {
     expect([machine.revision, etcd.keys]).to.deep.equal([1, 0]);
   });
 
-  it('completes a compaction that etcd had only scheduled', async () => {
-    const { machine } = await restore(
-      await snapshot({ key: HISTORY, meta: [compacted(2), compacted(4, 'scheduled')] }),
-    );
-    expect(keysAt(machine, 4)).to.deep.equal(['a=x 3/3/1']);
-    expect(() => keysAt(machine, 3)).to.throw(/compacted/);
+  it('accepts the gaps of a compaction that etcd had only scheduled', async () => {
+    const key = HISTORY.filter((_, at) => at !== 3);
+    const { machine } = await restore(await snapshot({ key, meta: [compacted(2), compacted(4, 'scheduled')] }));
+    expect(keysAt(machine)).to.deep.equal(['a=x 3/3/1', 'b=again 5/5/1']);
   });
 
   it('does not go back when a compaction has removed the latest revisions', async () => {
@@ -104,7 +97,7 @@ describe('etcd: importing a snapshot', () => {
       [WIDE, 60_000, 20_000],
     ]);
     expect([etcd.keys, etcd.leases, machine.leaseKeyCount(ids.toInternal(WIDE))]).to.deep.equal([1, 2, 1]);
-    expect(ids.toExternal(itemsAt(machine, 2)[0]!.lease)).to.equal(ended);
+    expect(ids.toExternal(itemsAt(machine)[0]!.lease)).to.equal(WIDE);
     // Neither another ID of 63 bits nor the alias itself reaches the lease.
     for (const other of [WIDE + 2n, ids.toInternal(WIDE)])
       expect(Number.isSafeInteger(ids.toInternal(other))).to.equal(false);
