@@ -29,7 +29,7 @@ describe('etcd: HTTP', () => {
     const { json } = await post('/v3/kv/range', { key: base64('json'), sortOrder: 'DESCEND' });
     expect(json).to.deep.include({ count: '1' });
     expect((json.kvs as object[])[0]).to.deep.include({ key: base64('json'), value: base64('1'), version: '1' });
-    const future = await post('/v3/kv/range', { key: base64('json'), revision: '99999' });
+    const future = await post('/v3/kv/range', { key: base64('json'), revision: String(2 ** 52) });
     expect([future.status, future.json.message]).to.deep.equal([
       400,
       'etcdserver: mvcc: required revision is a future revision',

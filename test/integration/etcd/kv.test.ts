@@ -163,10 +163,10 @@ describe('etcd: keys', () => {
       ['KV.Put', { key: name, value: name, ignore_value: true }, '3 etcdserver: value is provided'],
       ['KV.Put', { key: name, lease: 77 }, '5 etcdserver: requested lease not found'],
       ['KV.Put', { key: name, value: Buffer.alloc(1536 * 1024) }, '3 etcdserver: request is too large'],
-      ['KV.Range', { key: name, revision: 9_999 }, '11 etcdserver: mvcc: required revision is a future revision'],
+      ['KV.Range', { key: name, revision: 2 ** 52 }, '11 etcdserver: mvcc: required revision is a future revision'],
       ['KV.Txn', { success: twice }, '3 etcdserver: duplicate key given in txn request'],
       ['KV.Txn', { success: many }, '3 etcdserver: too many operations in txn request'],
-      ['KV.Compact', { revision: 9_999 }, '11 etcdserver: mvcc: required revision is a future revision'],
+      ['KV.Compact', { revision: 2 ** 52 }, '11 etcdserver: mvcc: required revision is a future revision'],
     ];
     for (const [path, request, failure] of cases) expect(await client.failure(path, request)).to.equal(failure);
     const { header } = await range('f', '');

@@ -72,7 +72,7 @@ describe('etcd: client permissions', () => {
       ['KV.Range', { key: key('mine/'), range_end: key('other0') }],
       ['KV.DeleteRange', { key: key('other/a') }],
       ['KV.Txn', { compare: [{ key: key('other/a') }], success: [{ request_put: { key: key('mine/b') } }] }],
-      ['KV.Compact', { revision: 3 }],
+      ['KV.Compact', { revision: 2 ** 52 }],
       ['Lease.LeaseRevoke', { ID: others!.ID }],
       ['Lease.LeaseTimeToLive', { ID: others!.ID, keys: true }],
       ['Maintenance.HashKV', {}],

@@ -130,7 +130,7 @@ describe('etcd: watches', () => {
 
   it('receive progress notifications while idle, if requested and their start revision exists', async () => {
     create({ key: key('idle') });
-    create({ key: key('idle'), progress_notify: true, start_revision: 1_000_000 });
+    create({ key: key('idle'), progress_notify: true, start_revision: 2 ** 52 });
     create({ key: key('idle'), progress_notify: true });
     const { header } = (await put('other', '1')) as { header: Header };
     const notified = new Set<number>();

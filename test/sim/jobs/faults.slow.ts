@@ -137,7 +137,7 @@ describe('a running job', () => {
     await run(work.once({ ms: 20_000 }, { id: 'old', leaseMs: '2m' }));
     const worker = start();
     await cluster.until(() => runs.length === 1);
-    // Both leaders take over the jobs at the same revision, before the worker registers.
+    // Both leaders take over the jobs before the worker registers.
     cluster.pause(worker);
     kill(directors[0]!);
     await cluster.director();

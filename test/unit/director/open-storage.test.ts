@@ -5,7 +5,7 @@ import { expect } from 'chai';
 import { Prng, silentLogger } from '../../../src/base/index.js';
 import { NodeRecordStore } from '../../../src/director/node-record.js';
 import { openDiskStorage } from '../../../src/director/open-storage.js';
-import type { DirectorStorage } from '../../../src/director/storage.js';
+import { type DirectorStorage, volatileStorage } from '../../../src/director/storage.js';
 import type { GroupId, LogStore, StoredLog } from '../../../src/raft/index.js';
 import { JsonRecord, NodeFileSystem } from '../../../src/storage/disk/index.js';
 import { systemClock, systemRandom } from '../../../src/system/index.js';
@@ -84,6 +84,18 @@ async function crashedWithJournal(): Promise<World> {
 }
 
 describe('director: the data directory', () => {
+  it('stores the time of its data id apart until it belongs to a cluster', async () => {
+    const { record } = volatileStorage(() => expect.fail('no group is opened'));
+    const open = (dataId: string) => NodeRecordStore.open(record, 'd1' as never, () => dataId);
+    await open('random.123');
+    expect(await record.read()).to.include({ dataId: 'random' });
+    const memory = await open('another.456');
+    await memory.write({ cluster: { id: 'cluster', founders: {}, members: {} } });
+    expect(await record.read())
+      .to.include({ dataId: 'random.123' })
+      .and.not.have.property('timedDataId');
+  });
+
   it('opens with all writes of a journal, and has the format of 0.1.0 afterwards', async () => {
     const world = await crashedWithJournal();
     expect(await world.found()).to.equal('FORMAT_UNSUPPORTED');
