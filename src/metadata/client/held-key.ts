@@ -1,11 +1,13 @@
 import { type Clock, RpcError, type Timer } from '../../base/index.js';
 import type { MetadataEntry } from './entry.js';
+import type { Histories } from './history.js';
 import type { RunCommand } from './requests/command-reply.js';
 import { txnCommandOf } from './transaction.js';
 import type { MetadataWatch, WatchKeysOptions } from './watch.js';
 
 export interface LeaseHost {
   readonly clock: Clock;
+  readonly histories: Histories;
   readonly run: RunCommand;
   /** A linearizable read. */
   read(

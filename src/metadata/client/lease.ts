@@ -1,5 +1,15 @@
-import { brandClass, type ProcessHealth, processHealth, RpcError, type Timer } from '../../base/index.js';
+import {
+  brandClass,
+  offAbort,
+  onAbort,
+  type ProcessHealth,
+  processHealth,
+  RpcError,
+  type Timer,
+} from '../../base/index.js';
+import { isOwnedLease } from '../protocol/lease-id.js';
 import { HeldKey, type LeaseHost } from './held-key.js';
+import { type History, NEW_HISTORY } from './history.js';
 
 /**
  * A lease that is kept alive until it is revoked. The keys attached to it are deleted when it ends.
@@ -23,6 +33,7 @@ export class MetadataLease implements AsyncDisposable {
   /** Called when the lease is lost or its revocation has ended. @internal */
   onEnd: (() => void) | undefined = undefined;
   private readonly host: LeaseHost;
+  private readonly history: History;
   private readonly clock: ProcessHealth['leaseClock'];
   private readonly loss = new AbortController();
   private safeUntilMs: number;
@@ -34,6 +45,7 @@ export class MetadataLease implements AsyncDisposable {
   /** @param sentAtMs the time of `ProcessHealth.leaseClock` just before the lease was requested */
   constructor(host: LeaseHost, id: number, ttlMs: number, sentAtMs: number) {
     this.host = host;
+    this.history = host.histories.current;
     this.clock = processHealth(host.clock).leaseClock;
     this.id = id;
     this.ttlMs = ttlMs;
@@ -41,6 +53,7 @@ export class MetadataLease implements AsyncDisposable {
     this.safeUntilMs = sentAtMs + ttlMs - marginMs(ttlMs);
     this.renewal = this.armRenewal(sentAtMs + ttlMs / RENEWALS_PER_TTL);
     this.expiry = this.armExpiry();
+    onAbort(this.history.ended, this.onNewHistory);
   }
 
   /**
@@ -52,7 +65,7 @@ export class MetadataLease implements AsyncDisposable {
 
   /** How long the lease is guaranteed to exist without a renewal, in milliseconds; 0 when it is lost or revoked. */
   get remainingMs(): number {
-    if (this.lost.aborted || this.revoking !== undefined) return 0;
+    if (this.lost.aborted || this.revoking !== undefined || this.history.ended.aborted) return 0;
     return Math.max(0, this.safeUntilMs - this.clock.nowMs());
   }
 
@@ -87,9 +100,17 @@ export class MetadataLease implements AsyncDisposable {
     await this.revoke();
   }
 
+  /** A restored backup may contain the lease, whose keys would block others until it expires. */
+  private readonly onNewHistory = (): void => {
+    this.lose(`has ended, because ${NEW_HISTORY}`);
+    this.revoke().catch(() => undefined);
+  };
+
   private async revokeOnce(): Promise<void> {
     this.stop();
     try {
+      // In another history, a sequential id may name someone else's lease.
+      if (this.history.ended.aborted && !isOwnedLease(this.id)) return;
       await this.host.run({ type: 'revokeLease', lease: this.id }, REVOKE_TIMEOUT_MS);
     } catch (thrown) {
       if (RpcError.from(thrown).reason !== 'KV_LEASE_UNKNOWN') throw thrown;
@@ -138,6 +159,7 @@ export class MetadataLease implements AsyncDisposable {
     this.renewal.cancel();
     this.expiry.cancel();
     this.heldKey?.stop();
+    offAbort(this.history.ended, this.onNewHistory);
   }
 }
 

@@ -25,6 +25,7 @@ import type {
 } from './api.js';
 import { bytesOfValue, entryOf, MetadataEntry, type MetadataValue } from './entry.js';
 import type { LeaseHost } from './held-key.js';
+import { Histories } from './history.js';
 import { checkedKey, type KeySelector, keyOf, keyRangeOf } from './keys.js';
 import { MetadataLease } from './lease.js';
 import { LOCK_OPTIONS, limitOf, READ_OPTIONS, WRITE_OPTIONS } from './options.js';
@@ -101,8 +102,10 @@ export class Metadata implements MetadataApi, AsyncDisposable {
       return;
     }
     const run: RunCommand = (command, timeoutMs) => this.runIdempotent(command, timeoutMs);
+    const histories = new Histories();
     this.leaseHost = {
       clock,
+      histories,
       run,
       read: (key, timeoutMs) => this.range(key, { consistency: 'linearizable', keysOnly: true, timeoutMs }),
       watch: (key, options) => this.watch(key, options),
@@ -114,12 +117,18 @@ export class Metadata implements MetadataApi, AsyncDisposable {
       backend,
       clock,
       random,
+      histories,
       sessions: newSessions(),
       lowSessions: newSessions(),
       sessionless,
       loadShedding,
       onShed,
     };
+    backend.onNewHistory?.(() => {
+      this.host.sessions.drop();
+      this.host.lowSessions.drop();
+      histories.startNew();
+    });
   }
 
   /** @internal */
@@ -215,9 +224,11 @@ export class Metadata implements MetadataApi, AsyncDisposable {
       const { items, more } = reply.answer;
       revision ??= reply.revision;
       left -= items.length;
+      const history = this.host.histories.current;
       yield { items: items.map((item) => new MetadataEntry(item)), more, revision };
       const last = items.at(-1);
       if (last === undefined || !more || left <= 0) return;
+      history.ended.throwIfAborted();
       range = { from: `${last.key}\u0000`, to: range.to };
     }
   }
@@ -261,7 +272,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
    * ```
    */
   watch(keys: KeySelector, options: WatchKeysOptions = {}): MetadataWatch {
-    return new MetadataWatch(this.deps, keyRangeOf(keys), options, this.call?.signal);
+    return new MetadataWatch(this.host, keyRangeOf(keys), options, this.call?.signal);
   }
 
   /**

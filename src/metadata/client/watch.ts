@@ -15,6 +15,7 @@ import type { KeyRange } from '../protocol/key-value.js';
 import { prefixPermission } from '../protocol/required-permissions.js';
 import type { WatchEvent } from '../protocol/watch-event.js';
 import { entryOf, type MetadataEntry } from './entry.js';
+import type { Histories, History } from './history.js';
 import { WATCH_OPTIONS } from './options.js';
 import { isAtWatchLimit, WATCH_REJECTED_MS_MAX, watchLimitError } from './watch-limit.js';
 
@@ -54,6 +55,7 @@ export interface WatchHost {
   readonly backend: MetadataBackend;
   readonly clock: Clock;
   readonly random: Random;
+  readonly histories: Histories;
 }
 
 /**
@@ -61,7 +63,8 @@ export interface WatchHost {
  * the watch resumes on another director. Iterate over a watch only once, either as events or as {@link batches}.
  *
  * A slow reader gets backpressure. One that falls behind the store's history gets `KV_COMPACTED` with
- * `details.oldestRevision`: it has missed changes and must read the state again.
+ * `details.oldestRevision`: it has missed changes and must read the state again. So does every watch when the cluster
+ * is restored or replaced.
  *
  * The iteration ends when the loop exits, the signal is aborted, or the watch or its client is closed.
  *
@@ -79,6 +82,8 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
   private readonly source: AsyncGenerator<MetadataEventBatch, void, undefined>;
   private beginning: Promise<number> | undefined;
   private nextRevision: number | undefined;
+  /** The history that `nextRevision` belongs to. */
+  private history: History;
   /**
    * Whether the watch waits indefinitely for a slot. Set once it has started, so that it survives the loss of a
    * director.
@@ -95,6 +100,7 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
     }
     this.request = { range, fromRevision, withPrevious };
     this.nextRevision = fromRevision;
+    this.history = host.histories.of(this.revision);
     this.waitsForSlot = waitForRoom;
     this.signal = linkSignals(signal, outer, this.ended.signal).signal;
     this.source = this.run();
@@ -179,21 +185,27 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
   private async *run(): AsyncGenerator<MetadataEventBatch, void, undefined> {
     const backoff = new Backoff(this.host, BACKOFF);
     while (!this.signal.aborted) {
+      if (this.nextRevision === undefined) this.history = this.host.histories.current;
+      this.history.ended.throwIfAborted();
+      const { signal, unlink } = linkSignals(this.signal, this.history.ended);
       try {
-        for await (const batch of this.follow()) {
+        for await (const batch of this.follow(signal)) {
           backoff.reset();
           this.waitsForSlot = true;
           yield batch;
         }
+        await backoff.wait(signal);
       } catch (thrown) {
-        if (this.signal.aborted) return;
+        if (signal.aborted) continue;
         const error = asOperationError(RpcError.from(thrown));
         if (error.reason === 'CLOSED') return;
         if (!error.retryable)
           throw withRequiredPermissions(error, () => [prefixPermission('watch', this.request.range)]);
         this.checkWatchLimit(error);
+        await backoff.wait(signal);
+      } finally {
+        unlink();
       }
-      await backoff.wait(this.signal);
     }
   }
 
@@ -209,13 +221,14 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
   }
 
   /** Yields the batches of one director, until its stream ends or breaks. */
-  private async *follow(): AsyncGenerator<MetadataEventBatch, void, undefined> {
+  private async *follow(signal: AbortSignal): AsyncGenerator<MetadataEventBatch, void, undefined> {
     /** The first part of a revision whose rest has not arrived. If the stream breaks, it is dropped and read again. */
     let held: readonly WatchEvent[] = [];
     const request = { ...this.request, fromRevision: this.nextRevision };
-    for await (const message of this.host.backend.watch(request, this.signal)) {
-      if (this.signal.aborted) return;
+    for await (const message of this.host.backend.watch(request, signal)) {
+      if (signal.aborted) return;
       if (message.type === 'compacted') throw compacted(this.revision + 1, message.oldestRevision);
+      this.history.see(message.revision);
       if (message.type === 'started') {
         this.nextRevision ??= message.revision + 1;
         yield { events: [], revision: this.revision };

@@ -72,13 +72,14 @@ export class MetadataElection {
   }
 
   private async *changes(signal: AbortSignal): AsyncGenerator<MetadataEntry | undefined, void, undefined> {
-    let lastYielded = NOTHING_YIELDED;
+    let lastYielded: string | undefined;
     while (!signal.aborted) {
-      const { entries, revision } = await this.queue.entries(signal);
       try {
+        const { entries, revision } = await this.queue.entries(signal);
         for await (const leader of this.leaders(entries, revision + 1, signal)) {
           if (signal.aborted) return;
-          const change = leader?.modRevision ?? 0;
+          // Another history may use the same revision for another leader.
+          const change = `${leader?.key} ${leader?.modRevision}`;
           if (change !== lastYielded) yield leader;
           lastYielded = change;
         }
@@ -102,10 +103,10 @@ export class MetadataElection {
     signal: AbortSignal | undefined,
   ): AsyncGenerator<MetadataEntry | undefined, void, undefined> {
     const byKey = new Map(entries.map((entry) => [entry.key, entry]));
+    // Created before the reader gets control, so that it belongs to the history of `entries`.
+    const watch = this.metadata.watch({ prefix: this.queue.prefix }, { fromRevision, signal, waitForRoom: true });
     yield oldest(byKey.values());
-    for await (const { events } of this.metadata
-      .watch({ prefix: this.queue.prefix }, { fromRevision, signal, waitForRoom: true })
-      .batches()) {
+    for await (const { events } of watch.batches()) {
       for (const { key, entry } of events) {
         if (entry === undefined) byKey.delete(key);
         else byKey.set(key, entry);
@@ -151,6 +152,7 @@ export class MetadataLeadership implements AsyncDisposable {
   /** Updates the published value. @throws RpcError `LOCK_LOST` when this process is no longer the leader */
   async proclaim(value: MetadataValue): Promise<void> {
     const { key, revision, lease } = this.place;
+    if (lease.lost.aborted) throw this.lost.reason;
     const { succeeded } = await this.metadata.txn({
       if: [
         { key, createRevision: revision },
@@ -176,6 +178,3 @@ function oldest(entries: Iterable<MetadataEntry>): MetadataEntry | undefined {
   for (const entry of entries) if (found === undefined || entry.createRevision < found.createRevision) found = entry;
   return found;
 }
-
-/** Sentinel revision used until the first leader has been yielded. */
-const NOTHING_YIELDED = -1;

@@ -113,12 +113,12 @@ export class LockQueue {
 
   private failureOf({ lease }: QueuePlace, signal: AbortSignal): unknown {
     if (signal.aborted) return operationErrorFrom(signal.reason);
-    return lease.lost.aborted ? leaseLost(this.prefix) : undefined;
+    return lease.lost.aborted ? leaseLost(this.prefix, lease.lost.reason) : undefined;
   }
 }
 
-export function leaseLost(what: string): RpcError {
-  return RpcError.of('LOCK_LOST', `${what} has lost its lease or its key`);
+export function leaseLost(what: string, cause?: unknown): RpcError {
+  return RpcError.of('LOCK_LOST', `${what} has lost its lease or its key`, { cause });
 }
 
 const JOIN_PERMISSIONS = ['read', 'write', 'watch'];

@@ -120,7 +120,7 @@ export async function tryAcquire(queue: LockQueue, options: LockOptions): Promis
 /** Aborted with `LOCK_LOST` when the lease of `position` is lost. */
 export function lostSignal({ lease }: QueuePlace, what: string): AbortSignal {
   const controller = new AbortController();
-  const onLost = (): void => controller.abort(leaseLost(what));
+  const onLost = (): void => controller.abort(leaseLost(what, lease.lost.reason));
   if (lease.lost.aborted) onLost();
   else lease.lost.addEventListener('abort', onLost, { once: true });
   return controller.signal;

@@ -19,6 +19,7 @@ import type { KvReply } from '../../protocol/reply.js';
 import { decodeReply, readPutReply } from '../../protocol/reply-codec.js';
 import { requiredPermissions } from '../../protocol/required-permissions.js';
 import type { AskedConsistency } from '../../read-policy.js';
+import { errorInNewHistory, type Histories, type History, NEW_HISTORY } from '../history.js';
 import { ANSWERS, ATTEMPT_MS, COMMAND_RETRIES, type ReplyTo } from './command-reply.js';
 import type { Admission } from './in-flight-limit.js';
 import type { ClientSession, SessionManager } from './session-manager.js';
@@ -29,6 +30,7 @@ export interface CommandHost {
   readonly backend: MetadataBackend;
   readonly clock: Clock;
   readonly random: Random;
+  readonly histories: Histories;
   readonly sessions: SessionManager;
   /** Low-priority commands use a separate session, because a session limits its in-flight commands. */
   readonly lowSessions: SessionManager;
@@ -100,6 +102,8 @@ export class CommandCall implements SharedPut, QueuedWrite {
   private readonly sessions: SessionManager;
   private readonly onReply: (reply: KvReply) => void;
   private readonly onError: (error: RpcError) => void;
+  /** The history that the command's revisions, leases and session belong to. */
+  private history: History;
   private admission: Admission | undefined;
   private session: ClientSession | undefined;
   private sequence = 0;
@@ -121,6 +125,7 @@ export class CommandCall implements SharedPut, QueuedWrite {
     this.host = host;
     this.request = request;
     this.sessions = request.priority === 'low' ? host.lowSessions : host.sessions;
+    this.history = host.histories.of('revision' in request.command ? request.command.revision : 0);
     this.onReply = onReply;
     this.onError = onError;
     this.startedAtMs = host.clock.nowMs();
@@ -199,6 +204,7 @@ export class CommandCall implements SharedPut, QueuedWrite {
       return;
     }
     this.end('replied');
+    this.host.histories.current.see(revision);
     this.onReply({ revision, answer: PUT });
   }
 
@@ -214,6 +220,7 @@ export class CommandCall implements SharedPut, QueuedWrite {
     const { answer } = reply;
     if (answer.type === ANSWERS[this.request.command.type]) {
       this.end('replied');
+      this.host.histories.current.see(reply.revision);
       this.onReply(reply);
     } else if (answer.type !== 'error') {
       const what = `a director answered ${this.request.command.type} with ${answer.type}`;
@@ -237,7 +244,11 @@ export class CommandCall implements SharedPut, QueuedWrite {
   }
 
   private get needsSession(): boolean {
-    return this.request.retry === 'inSession' && this.session === undefined;
+    return this.request.retry === 'inSession' && (this.session === undefined || this.hasHistoryEnded);
+  }
+
+  private get hasHistoryEnded(): boolean {
+    return this.history !== this.host.histories.current;
   }
 
   /** Whether an attempt may have been executed. */
@@ -273,6 +284,7 @@ export class CommandCall implements SharedPut, QueuedWrite {
     this.endAttempt('failed');
     this.queue.retry(this, error);
     this.queue.advance();
+    if (this.needsSession) this.sessions.ensureSession();
   }
 
   private endAttempt(outcome: WriteOutcome): void {
@@ -296,6 +308,7 @@ export class CommandCall implements SharedPut, QueuedWrite {
   private attempt(): void {
     const nowMs = this.host.clock.nowMs();
     const leftMs = this.deadlineMs - nowMs;
+    if (this.hasHistoryEnded) this.enterNewHistory();
     if (this.ended) return;
     if (leftMs <= 0) {
       this.fail(this.lastError ?? RpcError.of('DEADLINE', 'the timeout expired', { maybeExecuted: false }));
@@ -308,6 +321,17 @@ export class CommandCall implements SharedPut, QueuedWrite {
     } catch (error) {
       this.fail(RpcError.from(error)); // The command cannot be encoded.
     }
+  }
+
+  /** Fails the command if the new history might execute it a second time, or misread its revisions and leases. */
+  private enterNewHistory(): void {
+    const { retry, command } = this.request;
+    this.history = this.host.histories.current;
+    const error =
+      retry === 'inSession' && this.uncertain
+        ? RpcError.of('KV_SESSION_EXPIRED', `the write may have been executed before ${NEW_HISTORY}`)
+        : errorInNewHistory(command);
+    if (error !== undefined) this.fail(error, retry === 'idempotent');
   }
 
   /** @throws RpcError `KV_INVALID` */

@@ -71,12 +71,17 @@ export class SessionManager {
     this.admit();
   }
 
-  /** Drops a session that has expired in the cluster. Later writes get a new one. */
+  /** Drops a session that has expired in the cluster. */
   expired(session: ClientSession): void {
     if (this.current !== session) return;
+    this.deps.logger.warn({ session: session.id }, 'the metadata session has expired');
+    this.drop();
+  }
+
+  /** Stops using the session. The waiting writes and later ones get a new one. */
+  drop(): void {
     this.current = undefined;
     this.timer?.cancel();
-    this.deps.logger.warn({ session: session.id }, 'the metadata session has expired');
     this.high.interrupt();
     this.others.interrupt();
     if (this.hasWaiting) void this.grant();

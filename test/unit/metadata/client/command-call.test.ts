@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { Prng, RpcError } from '../../../../src/base/index.js';
 import type { MetadataBackend } from '../../../../src/metadata/backend.js';
+import { Histories } from '../../../../src/metadata/client/history.js';
 import { type CommandHost, runCommand } from '../../../../src/metadata/client/requests/command-call.js';
 import type { KvAnswer } from '../../../../src/metadata/protocol/reply.js';
 import { encodeReply } from '../../../../src/metadata/protocol/reply-encoder.js';
@@ -11,7 +12,12 @@ async function answeredWith(bytes: Uint8Array): Promise<unknown> {
   const backend: Pick<MetadataBackend, 'execute'> = {
     execute: (_request, _timeoutMs, settle) => settle.resolve(bytes),
   };
-  const host = { backend: backend as MetadataBackend, clock: new SimulatedClock(), random: new Prng('x') };
+  const host = {
+    backend: backend as MetadataBackend,
+    clock: new SimulatedClock(),
+    random: new Prng('x'),
+    histories: new Histories(),
+  };
   const request = {
     command: { type: 'compact', revision: 7 } as const,
     retry: 'idempotent' as const,

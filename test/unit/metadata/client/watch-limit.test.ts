@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { Prng, RpcError } from '../../../../src/base/index.js';
 import type { MetadataBackend } from '../../../../src/metadata/backend.js';
+import { Histories } from '../../../../src/metadata/client/history.js';
 import { MetadataWatch, singleKey } from '../../../../src/metadata/index.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 
@@ -15,7 +16,7 @@ describe('a watch that is rejected at capacity', () => {
       if (error !== undefined) throw error;
       yield { type: 'started', revision: 1, heartbeatMs: 1_000 };
     };
-    const host = { backend: { watch } as MetadataBackend, clock, random: new Prng('room') };
+    const host = { backend: { watch } as MetadataBackend, clock, random: new Prng('room'), histories: new Histories() };
     let failure: { readonly error: RpcError; readonly atMs: number } | undefined;
     const reading = new MetadataWatch(host, singleKey('k'), {}).batches().next();
     reading.catch((error: RpcError) => {

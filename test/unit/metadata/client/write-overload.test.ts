@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { Prng, RpcError, silentLogger } from '../../../../src/base/index.js';
 import type { MetadataBackend } from '../../../../src/metadata/backend.js';
+import { Histories } from '../../../../src/metadata/client/history.js';
 import { runCommand } from '../../../../src/metadata/client/requests/command-call.js';
 import type { RunCommand } from '../../../../src/metadata/client/requests/command-reply.js';
 import { SessionManager } from '../../../../src/metadata/client/requests/session-manager.js';
@@ -215,7 +216,15 @@ function start(roundTripMs: number, retry: 'inSession' | 'ifNotExecuted' = 'inSe
   const queue = new WriteQueue(clock, {});
   const sessionless = { high: queue, normal: queue, low: queue };
   const backend = { execute } as MetadataBackend;
-  const host = { backend, clock, random: new Prng('x'), sessions, lowSessions: sessions, sessionless };
+  const host = {
+    backend,
+    clock,
+    random: new Prng('x'),
+    histories: new Histories(),
+    sessions,
+    lowSessions: sessions,
+    sessionless,
+  };
   const put = (timeoutMs = 1_000, priority: WritePriority = 'normal', sizeBytes = 4_000): Write => {
     const command = {
       type: 'put',
