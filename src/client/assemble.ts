@@ -232,15 +232,7 @@ function directorsOf(
   { runtime, directors, open }: CommonParts,
   hooks?: Pick<DirectorsDependencies, 'workers' | 'onFound'>,
 ): Directors {
-  if (directors instanceof Directors) return directors;
-  // Every client begins with a random director, so that clients spread over all of them.
-  const first = runtime.random.int(directors.length);
-  return new Directors({
-    ...runtime,
-    ...hooks,
-    open,
-    seeds: [...directors.slice(first), ...directors.slice(0, first)],
-  });
+  return directors instanceof Directors ? directors : new Directors({ ...runtime, ...hooks, open, seeds: directors });
 }
 
 /** Returns the connected workers, which are probably alive, or all workers if none is connected. */
@@ -273,7 +265,8 @@ export function assembleDirectors(options: StandaloneParts): DirectorClient {
     await options.dispose();
   };
   const metadata = (): Metadata => {
-    view.prefer(directors.filter((address) => channels.isConnected(anyDirectorAt(address))));
+    const answering = connected();
+    if (answering !== undefined) view.use(answering);
     return openMetadata(options, view);
   };
   return new DirectorClient({ directors, channels, openMetadata: metadata, clock: runtime.clock, dispose });

@@ -74,15 +74,18 @@ export class Directors {
   private searchAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: DirectorsDependencies) {
-    const { open, clock, logger } = deps;
+    const { seeds, open, clock, random, logger } = deps;
     const cluster = new OwnCluster({ directorAt: (name) => this.known.get(name), clock, logger });
     this.deps = deps;
     this.cluster = cluster;
     this.channels = new ChannelPool((to) => open(to.role === 'director' ? { ...to, cluster } : to), clock);
     this.route = new LeaderRoute(this, clock);
     this.informants = new Informants({ ...deps, channels: this.channels });
-    this.seeds = deps.seeds;
+    this.seeds = seeds;
     this.update();
+    // Every node begins with a random director, so that they spread over all of them.
+    const first = random.int(seeds.length);
+    this.prefer([...seeds.slice(first), ...seeds.slice(0, first)]);
   }
 
   /** The id of the node's cluster, once a director has named it. */
@@ -219,6 +222,7 @@ export class Directors {
 
   /** Makes {@link next} return these directors first, in this order. */
   prefer(order: readonly SocketAddress[]): void {
+    for (const director of this.all()) director.turn = Math.max(0, director.turn);
     for (const [index, address] of order.entries()) this.add(address).turn = index - order.length;
   }
 
@@ -227,7 +231,7 @@ export class Directors {
    * would move to the same one, and after a rolling restart one director would have them all.
    */
   shuffle(): void {
-    const untried = this.addresses.filter((address) => this.add(address).turn === 0);
+    const untried = this.addresses.filter((address) => this.add(address).turn <= 0);
     for (const director of [...untried, ...this.learned].map((address) => this.add(address))) {
       // A fraction sorts after the addresses that are added later, and before those that `next` has returned.
       if (director !== this.chosen) director.turn = this.deps.random.float();

@@ -29,6 +29,8 @@ export class LeaderRoute {
   private term = 0;
   /** Whether the node connects to the leader. That does not pay for jobs, because the leader would get all workers. */
   private isDirect = false;
+  /** Takes the reads that another director has rejected, for example at its watch limit. That is no reason to move anything else. */
+  private detour: KnownDirector | undefined;
   private checkTimer: Timer | undefined;
   private lastAsked: KnownDirector | undefined;
   private isAsking = false;
@@ -43,6 +45,11 @@ export class LeaderRoute {
     if (this.leader?.isUsable === true) return this.leader;
     const { near } = this.directors;
     return near.isUsable ? near : ([...this.directors.all()].find(({ isUsable }) => isUsable) ?? near);
+  }
+
+  /** The director that receives the next watch or stale read. */
+  get reader(): KnownDirector {
+    return this.detour?.isLost === false ? this.detour : this.directors.near;
   }
 
   /** Watches a call until it is removed from `director.calls`. */
@@ -67,32 +74,41 @@ export class LeaderRoute {
     if (!leader.isUsable) this.probe(leader, isNew ? 0 : REFRESH_MS);
   }
 
-  /** Draws the conclusions from a call that has failed at `director`. */
-  onFailure(director: KnownDirector, { reason, maybeExecuted }: RpcError): void {
-    const { arrived, againstPeer } = REASONS[reason];
-    // With `maybeExecuted`, the call was only interrupted by a change of the leader.
-    const lacksLeader = reason === 'NO_LEADER' && !maybeExecuted;
-    if (!director.isConnected || reason === 'DRAINING' || reason === 'STARTING') {
-      director.isLost = true;
-      this.directors.search();
-    } else if (lacksLeader || againstPeer || arrived === 'no' || arrived === 'atNode') {
-      director.isSuspected = true;
-      this.askAnother(director);
-    }
+  /** Call this when a request for the leader has failed at `director`. */
+  onFailure(director: KnownDirector, error: RpcError): void {
+    if (!mayWorkElsewhere(error) || this.checkLost(director, error)) return;
+    director.isSuspected = true;
+    this.askAnother(director);
+  }
+
+  /** Call this when a watch or a stale read has failed at `director`. */
+  onReadFailure(director: KnownDirector, error: RpcError): void {
+    if (!mayWorkElsewhere(error) || this.checkLost(director, error)) return;
+    if (director === this.reader) this.detour = this.directors.after(director);
   }
 
   /** Forgets the leader of another history, whose terms may be higher. */
   reset(): void {
     this.leader = undefined;
+    this.detour = undefined;
     this.term = 0;
   }
 
   /** Lets the connections close that the node does not need between calls. */
   releaseIdle(): void {
     for (const director of this.directors.all()) {
-      const isKept = director === this.directors.near || (director === this.leader && !director.isLost);
+      const isKept =
+        director === this.directors.near ||
+        (!director.isLost && (director === this.leader || director === this.detour));
       if (!isKept && !director.isBusy) director.release();
     }
+  }
+
+  /** Returns whether the director is gone or about to go, and then searches for another one. */
+  private checkLost(director: KnownDirector, { reason }: RpcError): boolean {
+    director.isLost ||= !director.isConnected || reason === 'DRAINING' || reason === 'STARTING';
+    if (director.isLost) this.directors.search();
+    return director.isLost;
   }
 
   private scheduleCheck(): void {
@@ -193,6 +209,13 @@ export class LeaderRoute {
     if (this.isDirect) this.follow(leader);
     this.moveOverdueCalls();
   }
+}
+
+/** Whether the director may be broken, knows no leader, or has rejected the request before a handler saw it. */
+function mayWorkElsewhere({ reason, maybeExecuted }: RpcError): boolean {
+  const { arrived, againstPeer } = REASONS[reason];
+  // With `maybeExecuted`, the call was only interrupted by a change of the leader.
+  return againstPeer || arrived === 'no' || arrived === 'atNode' || (reason === 'NO_LEADER' && !maybeExecuted);
 }
 
 const LEADER: MethodRef = { name: 'flotilla.metadata.leader', definition: unary({ idempotent: true }) };

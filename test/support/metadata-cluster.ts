@@ -21,7 +21,8 @@ import {
   RequestGuard,
 } from '../../src/metadata/index.js';
 import { RpcChannel, RpcServer } from '../../src/node/standalone.js';
-import { type AccessPolicy, ALLOW_ALL, CallingPeer, type ChannelPool } from '../../src/rpc/index.js';
+import { RegistryService } from '../../src/registry/index.js';
+import { type AccessPolicy, ALLOW_ALL, CallingPeer, type ChannelPool, implement } from '../../src/rpc/index.js';
 import { createMemoryNetwork, SimulatedClock, testIdentity } from '../../src/testing/index.js';
 import type { MemoryEndpoint } from '../../src/transport/memory/endpoint.js';
 import { type FakeGroup, FakeRaft } from './fake-raft.js';
@@ -48,6 +49,9 @@ export interface TestClient {
   readonly endpoint: MemoryEndpoint;
   readonly channels: ChannelPool;
 }
+
+/** The part of the registry with which clients search for a director. */
+const ReadyService = { ...RegistryService, methods: { ready: RegistryService.methods.ready } };
 
 export interface MetadataClusterOptions {
   readonly directors?: number;
@@ -187,6 +191,12 @@ export class MetadataCluster {
         addressOf: (node) => this.addresses.get(node),
         directors: () => [...this.addresses.values()],
         ending: ending.signal,
+      }),
+      implement(ReadyService, {
+        ready: () => {
+          if (group.isCutOff) throw RpcError.of('NO_LEADER', 'cut off');
+          return {};
+        },
       }),
     ];
     const server = new RpcServer({ identity, services, access, clock, random, logger: silentLogger });

@@ -8,7 +8,14 @@ type Answer = 'silent' | 'ready' | 'noLeader' | 'soon';
 
 function directorsOf(seeds: readonly string[], deps: Partial<DirectorsDependencies> = {}): Directors {
   const defaults = { clock: new SimulatedClock(), random: new Prng('locator'), logger: silentLogger };
-  return new Directors({ ...defaults, open: opener(async () => ({})), seeds: seeds.map(parseAddress), ...deps });
+  const directors = new Directors({
+    ...defaults,
+    open: opener(async () => ({})),
+    seeds: seeds.map(parseAddress),
+    ...deps,
+  });
+  directors.prefer(directors.list());
+  return directors;
 }
 
 /** Opens channels whose calls are answered by `ask`. */

@@ -37,7 +37,8 @@ export class DirectorAttempt implements Settle, DirectorCall {
 
   reject(error: RpcError): void {
     if (!this.director.calls.delete(this)) return;
-    this.route.onFailure(this.director, error);
+    if (this.isForLeader) this.route.onFailure(this.director, error);
+    else this.route.onReadFailure(this.director, error);
     this.settle.reject(error);
   }
 

@@ -32,7 +32,12 @@ export class RemoteBackend implements MetadataBackend {
     this.directors = directors;
     this.route = directors.route;
     this.clock = clock;
-    this.watches = new RemoteWatches({ directors, clock, logger, ended: this.ended.signal });
+    this.watches = new RemoteWatches({
+      clock,
+      logger,
+      ended: this.ended.signal,
+      onDirectorFailed: (director, error) => this.route.onReadFailure(director, error),
+    });
     this.batchLeader = this.route.director;
     const defaultOptions = (priority: WritePriority) => this.optionsOf(priority, ATTEMPT_MS);
     this.defaultOptions = {
@@ -76,7 +81,7 @@ export class RemoteBackend implements MetadataBackend {
     input.set(request, 1);
     const isForLeader = consistency !== 'eventual';
     this.begin(
-      isForLeader ? this.route.director : this.directors.near,
+      isForLeader ? this.route.director : this.route.reader,
       RANGE,
       input,
       timeoutMs,
@@ -87,7 +92,9 @@ export class RemoteBackend implements MetadataBackend {
   }
 
   watch(request: MetadataWatchRequest, signal: AbortSignal): AsyncIterable<WatchMessage> {
-    return this.watches.watch(request, signal);
+    const director = this.route.reader;
+    this.route.refresh(director);
+    return this.watches.watch(director, request, signal);
   }
 
   onNewHistory(listener: () => void): () => void {

@@ -1,5 +1,5 @@
-import { type Clock, IdleTimer, isTransient, type Logger, linkSignals, RpcError } from '../../../base/index.js';
-import type { Directors, KnownDirector } from '../../../discovery/index.js';
+import { type Clock, IdleTimer, type Logger, linkSignals, RpcError } from '../../../base/index.js';
+import type { KnownDirector } from '../../../discovery/index.js';
 import { type CallOptions, type Carrier, isMoved, methodRef, silenceLimitMs } from '../../../rpc/index.js';
 import type { MetadataWatchRequest } from '../../backend.js';
 import { checkWatchedRange } from '../../protocol/key-value.js';
@@ -14,7 +14,7 @@ export interface RemoteWatchesDependencies {
   readonly logger: Logger;
   /** Ends all watches with its reason. */
   readonly ended: AbortSignal;
-  readonly directors: Directors;
+  onDirectorFailed(director: KnownDirector, error: RpcError): void;
 }
 
 /**
@@ -27,8 +27,6 @@ export class RemoteWatches {
   private readonly streams = new Map<KnownDirector, SharedStream>();
   /** Until this time, new watches on a director use separate streams. */
   private readonly separateUntilMs = new WeakMap<KnownDirector, number>();
-  /** Receives the new watches after a director has reached its watch limit. */
-  private overflow: KnownDirector | undefined;
   private warnedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: RemoteWatchesDependencies) {
@@ -40,12 +38,9 @@ export class RemoteWatches {
    * The messages of a watch on one director. Start iterating immediately. @throws RpcError `KV_RESERVED`,
    * `KV_TOO_LARGE`
    */
-  watch(request: MetadataWatchRequest, signal: AbortSignal): AsyncIterable<WatchMessage> {
+  watch(director: KnownDirector, request: MetadataWatchRequest, signal: AbortSignal): AsyncIterable<WatchMessage> {
     // An oversized request would end the stream for all watches.
     checkWatchedRange(request.range);
-    const { directors } = this.deps;
-    const director = this.overflow?.isLost === false ? this.overflow : directors.near;
-    directors.route.refresh(director);
     const isSeparate = this.deps.clock.nowMs() < (this.separateUntilMs.get(director) ?? Number.NEGATIVE_INFINITY);
     return isSeparate
       ? this.watchSeparately(director, request, signal)
@@ -152,14 +147,8 @@ export class RemoteWatches {
   }
 
   private onFailure(director: KnownDirector, error: RpcError): void {
-    const { directors } = this.deps;
-    if (isAtWatchLimit(error)) {
-      this.warn(director, error);
-      this.overflow = directors.after(director);
-    } else if (isTransient(error)) {
-      director.isLost = true;
-      directors.search();
-    }
+    if (isAtWatchLimit(error)) this.warn(director, error);
+    this.deps.onDirectorFailed(director, error);
   }
 
   /**

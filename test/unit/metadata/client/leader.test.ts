@@ -2,12 +2,16 @@ import { expect } from 'chai';
 import { formatAddress, RpcError } from '../../../../src/base/index.js';
 import { MetadataCluster } from '../../../support/metadata-cluster.js';
 
+/** A client calls the leader directly only after that has answered it. */
+const HANDSHAKE_MS = 20;
+
 describe('metadata clients', () => {
   it('find the leader from any director, and all directors from one', async () => {
     const cluster = new MetadataCluster();
     cluster.elect(2);
     const { metadata, backend } = cluster.connect([cluster.director(1)]);
     await cluster.run(metadata.put('k', '1'));
+    await cluster.clock.advance(HANDSHAKE_MS);
     expect(backend.leader).to.equal(formatAddress(cluster.director(2).address));
     await cluster.director(1).stop();
     await cluster.run(metadata.put('k', '2'));
@@ -57,6 +61,7 @@ describe('metadata clients', () => {
     const startMs = cluster.clock.nowMs();
     const read = client.metadata.get('k');
     await cluster.run(client.metadata.put('other', '1'));
+    await cluster.clock.advance(HANDSHAKE_MS);
     expect(client.backend.leader).to.equal(formatAddress(cluster.director(1).address));
     expect((await cluster.run(read))?.text()).to.equal('2');
     expect(cluster.clock.nowMs() - startMs).to.be.below(1_000);
