@@ -67,7 +67,7 @@ export class CurrentDirector implements DirectorCaller {
     try {
       for (;;) {
         try {
-          const reply = await (idempotent ? this.sendMovable(method, send, attempts) : send(this.director()));
+          const reply = await this.attempt(method, send, attempts, idempotent);
           this.leaderHeardMs = this.env.clock.nowMs();
           return reply;
         } catch (thrown) {
@@ -98,37 +98,49 @@ export class CurrentDirector implements DirectorCaller {
     };
   }
 
-  /**
-   * Makes one attempt of {@link leader}. When its director is abandoned, it is sent again immediately, so that the calls move
-   * together and in order.
-   */
-  private sendMovable({ definition }: MethodRef, send: Send, attempts: Attempts): Promise<unknown> {
+  /** One attempt of {@link leader}. */
+  private attempt(method: MethodRef, send: Send, attempts: Attempts, isIdempotent: boolean): Promise<unknown> {
+    if (method.definition.isLongPoll === true) return this.poll(send);
+    if (!isIdempotent) return send(this.director().channel);
+    return this.sendMovable(send, attempts);
+  }
+
+  /** A long poll is late by design, so it ends only when the node has left its director. */
+  private async poll(send: Send): Promise<unknown> {
+    const { name, channel, watches } = this.director();
+    const left = new AbortController();
+    const abandon = (why: string): void => left.abort(RpcError.of('CONNECTION_LOST', `left director ${name}: ${why}`));
+    watches.add(abandon);
+    return await send(channel, left.signal).finally(() => watches.delete(abandon));
+  }
+
+  /** When its director is abandoned, the call is sent again immediately, so that all calls move together and in order. */
+  private sendMovable(send: Send, attempts: Attempts): Promise<unknown> {
     const { route } = this.directors;
-    if (!route.director.isUsable || this.watcher.closed.aborted) this.director();
+    if (!route.director.isUsable || this.watcher.closed.aborted) this.assertConnected();
     return new Promise((resolve, reject) => {
       const sendNow = (): void => {
         // A call through another director could overtake the earlier ones.
-        if (!this.relay?.isUsable || this.relay.calls.size === 0) this.relay = route.director;
-        const director = definition.isLongPoll === true ? this.directors.near : this.relay;
+        const director = this.relay?.isUsable === true && this.relay.calls.size > 0 ? this.relay : route.director;
+        this.relay = director;
         const abandoned = new AbortController();
-        const end = (): boolean => director.calls.delete(call) || director.watches.delete(abandon);
         const abandon = (): void => {
-          if (!end()) return;
+          if (!director.calls.delete(call)) return;
           abandoned.abort();
           attempts.maybeExecuted = true;
+          if (this.relay === director) this.relay = undefined;
           sendNow();
         };
         const call = { startedMs: this.env.clock.nowMs(), isForLeader: true, abandon };
-        if (definition.isLongPoll === true) director.watches.add(abandon);
-        else route.track(director, call);
-        send(director.channel, abandoned.signal).then(
-          (reply) => end() && resolve(reply),
-          (error: unknown) => {
-            if (!end()) return;
-            if (definition.isLongPoll !== true) route.onFailure(director, RpcError.from(error));
-            reject(error);
-          },
-        );
+        const onReply = (reply: unknown): void => {
+          if (director.calls.delete(call)) resolve(reply);
+        };
+        route.track(director, call);
+        send(director.channel, abandoned.signal).then(onReply, (error: unknown) => {
+          if (!director.calls.delete(call)) return;
+          route.onFailure(director, RpcError.from(error));
+          reject(error);
+        });
       };
       sendNow();
     });
@@ -153,7 +165,11 @@ export class CurrentDirector implements DirectorCaller {
     let delivered = false;
     for (;;) {
       try {
-        for await (const message of this.director().serverStream(method, input, this.withTimeLeft(attempts, options))) {
+        for await (const message of this.director().channel.serverStream(
+          method,
+          input,
+          this.withTimeLeft(attempts, options),
+        )) {
           delivered = true;
           yield message;
         }
@@ -175,7 +191,7 @@ export class CurrentDirector implements DirectorCaller {
     const attempts = this.attemptsFor(options);
     for (;;) {
       try {
-        return await this.director().unary(method, input, this.withTimeLeft(attempts, options));
+        return await this.director().channel.unary(method, input, this.withTimeLeft(attempts, options));
       } catch (thrown) {
         const error = RpcError.from(thrown);
         attempts.failed(error);
@@ -184,11 +200,18 @@ export class CurrentDirector implements DirectorCaller {
     }
   }
 
-  private director(): NodeChannel {
+  /** @throws RpcError as {@link assertConnected} */
+  private director(): KnownDirector {
+    this.assertConnected();
+    return this.directors.near;
+  }
+
+  /** @throws RpcError `CLOSED`, `NOT_CONNECTED` */
+  private assertConnected(): void {
     const { watcher } = this;
     if (watcher.closed.aborted) throw RpcError.of('CLOSED', 'the client was closed');
     // A director that has not sent the registry yet may be dead, and a call to it would be slow to fail.
-    if (watcher.isConnected && watcher.director !== undefined) return watcher.director;
+    if (watcher.isConnected) return;
     const cause = watcher.lastError;
     const why = cause === undefined ? '' : `: ${cause.message}`;
     throw RpcError.of('NOT_CONNECTED', `no director can be reached at the moment${why}`, { cause });

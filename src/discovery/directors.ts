@@ -48,10 +48,10 @@ export class Directors {
   /** The node's channels. Those to directors connect only to the node's own cluster. */
   readonly channels: ChannelPool;
   readonly route: LeaderRoute;
+  readonly cluster: OwnCluster;
   /** Whether the latest search has found a director that was ready. */
   hasFoundReady = false;
   private readonly deps: DirectorsDependencies;
-  private readonly cluster: OwnCluster;
   private readonly informants: Informants;
   private readonly newHistory = new Listeners();
   private readonly closed = new AbortController();
