@@ -55,6 +55,7 @@ import { AccessRecords } from './access/records.js';
 import { takeBackup } from './backup/backup.js';
 import { groupSnapshots } from './backup/group-snapshots.js';
 import { ScheduledBackups } from './backup/scheduled-backups.js';
+import { checkForeignCaller } from './bootstrap/former-cluster.js';
 import { BusyWorkers } from './busy-workers.js';
 import { EventLog } from './dashboard/event-log.js';
 import { DirectorCalls } from './director-calls.js';
@@ -139,6 +140,8 @@ export interface ClusterRuntimeDependencies {
   /** Called when this director can no longer acknowledge writes, or was removed from the cluster. */
   readonly onFailed: (error: FlotillaError) => void;
   readonly onRemoved: (group: GroupId) => void;
+  /** Runs when the network to the other directors exists, and nothing else does. */
+  readonly beforeGroups?: ((network: PeerNetwork) => Promise<void>) | undefined;
 }
 
 /**
@@ -277,6 +280,7 @@ export class ClusterRuntime {
       channels: deps.channels,
       addressOf: (peer) => known.get(peer),
       onPeerAddress: (peer, address) => known.learn(peer, address),
+      onForeignPeer: (id, address) => checkForeignCaller(memory, deps.channels, { id, address }).catch(deps.onFailed),
       selfAddress: deps.address,
       clusterId: cluster.id,
       clock,
@@ -285,6 +289,7 @@ export class ClusterRuntime {
       options: peerNetworkOptions(raft, compression),
       deflate: deps.deflate,
     });
+    await deps.beforeGroups?.(network);
     const tuning = new GroupTuning(raft, logger);
     const groups = await DirectorGroups.open({ ...deps, network, options: tuning.options, members: cluster.members });
     const self = new ClusterRuntime(deps, { addresses: known, network, groups, tuning });

@@ -32,6 +32,8 @@ export interface DirectorDependencies
     ClusterRuntimeDependencies,
     'access' | 'cluster' | 'isNew' | 'memory' | 'startedAtMs' | 'watchers' | 'ending' | 'onFailed' | 'onRemoved'
   > {
+  /** Whether a bootstrap may replace a lost data directory, and no peer can be asked about that. */
+  readonly mayHaveLostData: boolean;
   /** Where the audit log goes. Default: to the logger. */
   readonly audit?: ((entry: AuditEntry) => void) | undefined;
   /** The listen address and TLS options for etcd clients. */
@@ -84,6 +86,8 @@ export async function directorDependencies(
     gossip: settings.gossip,
     backups: settings.backup,
     dataDir: given.dataDir,
+    // No cluster knows a port that the system has just chosen.
+    mayHaveLostData: storage.diskSpace !== undefined && peers === undefined && parseAddress(given.listen).port !== 0,
     machine: new KvMachine(systemCrc32, memoryBudget(settings.metadata, systemMemoryBytes(), heapBytesMax())),
     leaseMs: settings.lease.ttlMs,
     jobBytesMax: jobBytesMax(settings.metadata),

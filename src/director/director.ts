@@ -27,7 +27,7 @@ import {
   openNode,
 } from '../node/index.js';
 import type { Metric } from '../observability/index.js';
-import { RaftService, type ReplicatedGroup } from '../raft/index.js';
+import { type PeerNetwork, RaftService, type ReplicatedGroup } from '../raft/index.js';
 import { RegistryService, type WorkerRecord } from '../registry/index.js';
 import { type Implementation, lateImplementation, RpcServer } from '../rpc/index.js';
 import { ClusterFormation } from './bootstrap/cluster-formation.js';
@@ -332,7 +332,7 @@ export class Director implements AsyncDisposable {
     });
     const cluster = await this.entry.enter();
     this.assertNotClosing();
-    this.server.enterCluster(cluster.id);
+    const mayHaveLostData = isNew && memory.record.bootstrapAddress !== undefined && this.deps.mayHaveLostData;
     this.opening = ClusterRuntime.open({
       ...this.deps,
       cluster,
@@ -343,12 +343,14 @@ export class Director implements AsyncDisposable {
       access: this.access,
       ending: this.ending.signal,
       onFailed: (error) => this.end(error),
+      beforeGroups: mayHaveLostData ? (network) => this.awaitFormerCluster(network) : undefined,
       onRemoved: (group) => {
         if (group === METADATA_GROUP) void this.leave();
         else this.cluster?.joiningGroups.onRemoval(group);
       },
     });
     this.cluster = await memory.recordRelease(this.deps.version, this.opening);
+    this.server.enterCluster(cluster.id);
     this.assertNotClosing();
     this.raftService = this.cluster.network.service();
     await this.cluster.settle(SETTLE_ELECTIONS * raft.electionTimeoutMs);
@@ -357,6 +359,13 @@ export class Director implements AsyncDisposable {
     const graceMs = isNew && this.deps.join.length === 0 ? this.deps.leaseMs + RECONNECT_MS : 0;
     this.implementations = this.cluster.implementations(this.startedAtMs + graceMs);
     this.etcd = await startEtcd(this.deps, this.cluster, this.access, this.audit);
+  }
+
+  /** Gives a cluster that counts this director as a member time to dial it, before it serves or backs up anything. */
+  private async awaitFormerCluster(network: PeerNetwork): Promise<void> {
+    this.raftService = network.service();
+    await pause(this.deps.runtime.clock, REDIAL_MS, this.ending.signal);
+    this.assertNotClosing();
   }
 
   /** Returns all services of a director. Some return errors until it belongs to a cluster. */
@@ -465,6 +474,8 @@ const WAIT_OPTIONS = new OptionReader('OPTION_INVALID', { timeoutMs: OPTION.dura
 const LINGER_MS = 100;
 /** Approximately the longest backoff of workers that are reconnecting to a director. */
 const RECONNECT_MS = 8_000;
+/** Directors dial a missing member more often than this. */
+const REDIAL_MS = 2_500;
 /** The number of election timeouts for which a starting director waits for a leader. */
 const SETTLE_ELECTIONS = 20;
 /** A healthy disk completes all pending writes in less time. */

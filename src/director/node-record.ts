@@ -24,6 +24,10 @@ const recordSchema = v.object({
   addresses: v.record(v.string(), v.string()),
   /** The version of Flotilla that last ran with the directory. */
   release: v.optional(v.string()),
+  /** The address at which this director bootstrapped its cluster, if that began without data. */
+  bootstrapAddress: v.optional(v.string()),
+  /** The other directors of a cluster in which this one turned out to be a member that has lost its data. */
+  formerPeers: v.optional(v.array(v.string())),
 });
 
 /** What a director stores about itself: its identity, its cluster, and the addresses of the others. */
@@ -79,8 +83,11 @@ export class NodeRecordStore {
     return opened;
   }
 
-  async write(change: Partial<Pick<NodeRecord, 'cluster' | 'addresses' | 'release'>>): Promise<void> {
-    this.current = { ...this.current, ...change };
+  /** With a new cluster id, as after a recovery, the record forgets how the previous cluster began. */
+  async write(change: Partial<Omit<NodeRecord, 'version' | 'node' | 'dataId'>>): Promise<void> {
+    const { bootstrapAddress, formerPeers, ...lasting } = this.current;
+    const isNewCluster = change.cluster !== undefined && change.cluster.id !== lasting.cluster?.id;
+    this.current = { ...(isNewCluster ? lasting : this.current), ...change };
     const { dataId, cluster } = this.current;
     const untimed = { dataId: dataId.split('.')[0], timedDataId: dataId };
     await this.file.write(cluster === undefined ? { ...this.current, ...untimed } : this.current);

@@ -23,6 +23,7 @@ import { askDirector } from '../members/director-search.js';
 import type { ClusterRecord, NodeRecordStore } from '../node-record.js';
 import { ClusterBootstrap, clusterIdOf } from './cluster-bootstrap.js';
 import { beginFirstHistory } from './first-revision.js';
+import { assertNoFormerCluster } from './former-cluster.js';
 
 export interface ClusterFormationDependencies extends Pick<GroupsDependencies, 'storage' | 'userGroups'> {
   readonly machine: KvMachine;
@@ -67,6 +68,7 @@ export class ClusterFormation {
    */
   async enter(): Promise<ClusterRecord> {
     const { memory, join } = this.deps;
+    assertNoFormerCluster(memory.record);
     const { cluster } = memory.record;
     if (cluster !== undefined) return cluster;
     return join.length > 0 ? await this.join() : await this.bootstrap();
@@ -104,7 +106,8 @@ export class ClusterFormation {
       members: Object.fromEntries(ids.map((id) => [String(id), member])),
     };
     const addresses = Object.fromEntries([...peers].map(([peer, at]) => [peer, formatAddress(at)]));
-    await memory.write({ cluster, addresses });
+    const bootstrapAddress = initial === undefined ? formatAddress(address) : undefined;
+    await memory.write({ cluster, addresses, bootstrapAddress });
     runtime.logger.info({ cluster: cluster.id, directors: nodes }, 'cluster bootstrapped');
     return cluster;
   }

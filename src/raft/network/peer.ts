@@ -48,6 +48,8 @@ export interface LocalDirector {
   readonly selfAddress?: SocketAddress | undefined;
   /** Called whenever a peer advertises its address, even when it is the same as before. */
   readonly onPeerAddress?: ((node: NodeId, address: SocketAddress) => void) | undefined;
+  /** Called when a director of another cluster has sent its hello. */
+  readonly onForeignPeer?: ((node: NodeId, address: SocketAddress) => void) | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -227,6 +229,7 @@ export class Peer implements PeerLinkOwner {
       network.counters.refusedCluster += 1;
       const message = `${this.node} belongs to cluster ${hello.clusterId}, but ${local.node} to ${local.clusterId}`;
       this.warnOnce('CLUSTER_MISMATCH', message);
+      if (hello.address !== undefined) local.onForeignPeer?.(this.node, hello.address);
       throw RpcError.of('CLUSTER_MISMATCH', message);
     }
     const trafficClass = LINK_CLASSES[hello.classNumber] ?? 'data';

@@ -83,6 +83,7 @@ class World {
       storage: this.storage(),
       peers: undefined,
       join: [],
+      mayHaveLostData: false,
       node: nodeId('d1'),
       channels: channelPool(runtime, settings),
       openChannel: channelOpener(runtime, settings),
