@@ -1,5 +1,5 @@
 import { RpcError } from '../base/index.js';
-import type { ClusterStatus, GroupStatus } from './cluster-service.js';
+import { type ClusterStatus, clusterMismatch, type GroupStatus } from './cluster-service.js';
 import type { DirectorAnswer, DirectorClient } from './director-client.js';
 import { groupBy } from './group-by.js';
 import { isSilence } from './reach.js';
@@ -14,8 +14,10 @@ export interface AnsweringDirector {
 export interface Survey {
   /** Directors that answered, sorted by id. The list is never empty. */
   readonly answering: readonly AnsweringDirector[];
-  /** Addresses at which no director answered, with the error of each. */
+  /** Addresses at which no director of the cluster answered, with the error of each. */
   readonly silent: readonly Extract<DirectorAnswer, { readonly ok: false }>[];
+  /** Whether the given addresses lead to several clusters. The survey then describes the one with the most members. */
+  readonly isAmbiguous?: boolean;
 }
 
 /**
@@ -27,12 +29,17 @@ export interface Survey {
  */
 export async function askDirectors(directors: DirectorClient, graceMs: number, timeoutMs: number): Promise<Survey> {
   const answers = await directors.statuses({ timeoutMs, graceMs, othersMs: OTHERS_MS });
-  const answering = answers.flatMap((answer) =>
-    answer.ok ? [{ address: answer.address, status: answer.status }] : [],
-  );
-  const silent = answers.filter((answer) => !answer.ok);
+  const all = answers.flatMap((answer) => (answer.ok ? [{ address: answer.address, status: answer.status }] : []));
+  const size = ({ status }: AnsweringDirector): number => status.groups[0]?.members.length ?? 0;
+  const clusterId = all.toSorted((a, b) => size(b) - size(a))[0]?.status.clusterId;
+  const foreign = all.flatMap(({ address, status }) => {
+    const error = clusterMismatch(status, clusterId);
+    return error === undefined ? [] : [{ address, ok: false as const, error }];
+  });
+  const answering = withoutFormerMembers(all.filter(({ status }) => clusterMismatch(status, clusterId) === undefined));
+  const silent = [...foreign, ...answers.filter((answer) => !answer.ok)];
   const [first] = silent;
-  if (answering.length > 0 || first === undefined) return { answering: withoutFormerMembers(answering), silent };
+  if (answering.length > 0 || first === undefined) return { answering, silent, isAmbiguous: foreign.length > 0 };
   throw noDirectorAnswered(
     first.error,
     silent.map(({ address }) => address),
@@ -43,8 +50,8 @@ export async function askDirectors(directors: DirectorClient, graceMs: number, t
 function withoutFormerMembers(answering: readonly AnsweringDirector[]): readonly AnsweringDirector[] {
   const [{ answer: leader, group } = {}] = reportsByGroup(answering)[0] ?? [];
   if (group?.id !== 0 || group.role !== 'leader') return answering;
-  const isFormer = ({ id, clusterId, groups }: ClusterStatus): boolean =>
-    clusterId === leader?.status.clusterId && groups.length > 0 && !group.members.some(({ node }) => node === id);
+  const isFormer = ({ id, groups }: ClusterStatus): boolean =>
+    groups.length > 0 && !group.members.some(({ node }) => node === id);
   return answering.filter((each) => each === leader || !isFormer(each.status));
 }
 
@@ -99,7 +106,8 @@ export function reportsByGroup<Answer extends { readonly status: Pick<ClusterSta
  * The director to send an administrative request to: the leader of the metadata group if it answered, otherwise a
  * director that belongs to a group. The director `avoided` is chosen only when nothing else is left.
  */
-export function directorFor({ answering }: Survey, avoided: string | undefined): AnsweringDirector {
+export function directorFor({ answering, isAmbiguous }: Survey, avoided: string | undefined): AnsweringDirector {
+  if (isAmbiguous) throw RpcError.of('CLUSTER_MISMATCH', '--connect leads to several clusters: see `flotilla status`');
   const usable = answering.filter(({ status }) => status.id !== avoided);
   const isLeader = ({ status }: AnsweringDirector): boolean =>
     status.groups.some(({ id, role }) => id === 0 && role === 'leader');

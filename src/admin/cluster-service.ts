@@ -1,4 +1,4 @@
-import type { NodeRole } from '../base/index.js';
+import { type NodeRole, RpcError } from '../base/index.js';
 import type { JobObstacles } from '../jobs/protocol/index.js';
 import type { LongPacketsStatus, NodeActivity } from '../node/index.js';
 import type { WorkerState } from '../registry/index.js';
@@ -177,4 +177,10 @@ export interface ClusterMember {
   readonly liveness?: 'alive' | 'suspected' | 'failed' | undefined;
   /** The failure detector's confidence that the node is alive, from 0 to 1; missing where no failure detector runs. */
   readonly health?: number | undefined;
+}
+
+/** The error for a director that belongs to a cluster other than `expected`. One that is starting belongs to none. */
+export function clusterMismatch({ id, clusterId }: ClusterStatus, expected: string | undefined): RpcError | undefined {
+  if (clusterId === undefined || expected === undefined || clusterId === expected) return undefined;
+  return RpcError.of('CLUSTER_MISMATCH', `director ${id} belongs to cluster ${clusterId}, not to ${expected}`);
 }

@@ -21,7 +21,7 @@ import {
   type NodeChannel,
 } from '../rpc/index.js';
 import { ClusterAdmin, type DirectorCaller } from './cluster-admin.js';
-import { type ClusterMember, ClusterService, type ClusterStatus } from './cluster-service.js';
+import { type ClusterMember, ClusterService, type ClusterStatus, clusterMismatch } from './cluster-service.js';
 import { askPaced } from './many-nodes.js';
 import { pingUntilAnswered, type Reach, reachAll, reasonForSilence, targetOf } from './reach.js';
 
@@ -122,7 +122,7 @@ export class DirectorClient implements AsyncDisposable {
 
   /**
    * Requests the status of every director: the given ones, and those discovered from them. Returns one answer per
-   * director, ordered by id; those that did not answer in time come last.
+   * director, ordered by id. Those that did not answer in time, or for another cluster than the discovering one, come last.
    */
   async statuses(options: StatusesOptions): Promise<DirectorAnswer[]> {
     const { graceMs, othersMs, timeoutMs, signal } = STATUSES_OPTIONS.read(options);
@@ -132,21 +132,21 @@ export class DirectorClient implements AsyncDisposable {
     const { signal: ending, unlink } = linkSignals(signal, grace.signal);
     let timer: Timer | undefined;
     let othersTimer: Timer | undefined;
-    const ask = async (address: string): Promise<void> => {
+    const ask = async (address: string, clusterId?: string): Promise<void> => {
       if (asked.has(address)) return;
       asked.add(address);
-      const answer = await this.statusOf(address, { timeoutMs, signal: ending });
+      const answer = await this.statusOf(address, clusterId, { timeoutMs, signal: ending });
       if (graceMs !== undefined && answer.ok && isLeader(answer.status)) {
         timer ??= this.deps.clock.setTimer(graceMs, () => grace.abort(timeoutError('the leader')));
       }
       if (othersMs !== undefined && answer.ok) {
         othersTimer ??= this.deps.clock.setTimer(othersMs, () => grace.abort(timeoutError('another director')));
       }
-      const key = answer.ok ? answer.status.id : address;
+      const key = answer.ok ? `${answer.status.id} ${answer.status.clusterId}` : address;
       const known = answers.get(key);
       // A director may be queried at two addresses. Prefer the answer from its advertised address.
       if (known === undefined || (answer.ok && answer.status.address === address)) answers.set(key, answer);
-      if (answer.ok) await Promise.all(addressesIn(answer.status).map(ask));
+      if (answer.ok) await Promise.all(addressesIn(answer.status).map((other) => ask(other, answer.status.clusterId)));
     };
     await Promise.all(this.deps.directors.map((director) => ask(formatAddress(director)))).finally(unlink);
     timer?.cancel();
@@ -155,14 +155,13 @@ export class DirectorClient implements AsyncDisposable {
   }
 
   /**
-   * All directors and workers, according to the first director that answers.
+   * All directors and workers, according to the director at `address`, or else the first one that answers.
    *
    * @throws RpcError the last director's error, when none answers
    */
-  async members(options: AskOptions): Promise<readonly ClusterMember[]> {
-    const asking = this.deps.directors.map((director) =>
-      this.deps.channels.ask({ address: director, role: 'director', id: undefined }, MEMBERS, {}, options),
-    );
+  async members(options: AskOptions, address?: string): Promise<readonly ClusterMember[]> {
+    const addresses = address === undefined ? this.deps.directors.map(formatAddress) : [address];
+    const asking = addresses.map((each) => this.deps.channels.ask(directorAt(each), MEMBERS, {}, options));
     try {
       const reply = (await Promise.any(asking)) as { readonly members: readonly ClusterMember[] };
       return reply.members;
@@ -218,9 +217,11 @@ export class DirectorClient implements AsyncDisposable {
     await this.close();
   }
 
-  private async statusOf(address: string, options: AskOptions): Promise<DirectorAnswer> {
+  private async statusOf(address: string, clusterId: string | undefined, options: AskOptions): Promise<DirectorAnswer> {
     try {
-      return { address, ok: true, status: await this.status(address, options) };
+      const status = await this.status(address, options);
+      const error = clusterMismatch(status, clusterId);
+      return error === undefined ? { address, ok: true, status } : { address, ok: false, error };
     } catch (thrown) {
       const error = await reasonForSilence(this.deps.channels, directorAt(address), RpcError.from(thrown));
       return { address, ok: false, error };

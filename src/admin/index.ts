@@ -16,6 +16,7 @@ export {
   type ClusterMember,
   ClusterService,
   type ClusterStatus,
+  clusterMismatch,
   type GroupMember,
   type GroupStatus,
   type MetadataStatus,

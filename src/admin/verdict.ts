@@ -42,6 +42,7 @@ export function problemsOf(
     ...expiredWorkers(survey),
     ...fullDisks(survey),
     ...fullMemories(survey),
+    ...foreignDirectors(survey, views),
     ...views.flatMap(leaderless),
     ...silentDirectors(survey, views, members),
     ...(partitionedPairs(reports).length > 0 ? [] : partitionedDirectors(survey, views, starvedNodes(reports))),
@@ -88,6 +89,21 @@ export function summarizeProblems(problems: readonly Problem[]): Problem[] {
       if (number > 1 || omitted <= 0) return problem;
       return { ...problem, what: `${problem.what} (${plural(omitted, 'similar problem')} not listed)` };
     });
+}
+
+/** Addresses at which a director of another cluster answers. */
+function foreignDirectors({ answering, silent }: Survey, [view]: readonly GroupView[]): Problem[] {
+  const own = answering.map(({ address }) => address).join(',');
+  return silent.flatMap(({ address, error }): Problem[] => {
+    if (error.reason !== 'CLUSTER_MISMATCH') return [];
+    const node = view?.group.members.find((member) => member.address === address)?.node;
+    const todo =
+      node === undefined
+        ? `stop it if it is left over from before a \`recover\` or \`restore\`; otherwise use --connect ${own}`
+        : `if that cluster was recovered or restored from this one, stop the directors at ${own} for good; if ${node} has lost its data, stop it and see "Replacing a director that lost its disk" in the book; otherwise stop or move it, and start this cluster's ${node}`;
+    const state = view?.group.leader === undefined ? 'down' : 'degraded';
+    return [{ state, what: `another cluster answers at ${address} (${error.message})`, todo }];
+  });
 }
 
 function leaderless({ group }: GroupView): Problem[] {
@@ -234,8 +250,9 @@ function silentDirectors(
   const hasQuorum = views.every(({ leader }) => leader !== undefined);
   return directors
     .filter(({ node }) => !answering.some(({ status }) => status.id === node))
-    .map(({ node, address = 'an unknown address', silentMs = 0 }) => {
+    .flatMap(({ node, address = 'an unknown address', silentMs = 0 }): Problem | [] => {
       const error = silent.find((each) => each.address === address)?.error;
+      if (error?.reason === 'CLUSTER_MISMATCH') return [];
       if (error?.reason === 'UNAUTHENTICATED') {
         const what = `director ${node} cannot be queried: ${error.message}`;
         return { state: 'degraded', what, todo: certificateAdvice(error.message) };

@@ -135,7 +135,7 @@ function canRead(file: string): boolean {
 export async function surveyCluster(directors: DirectorClient, timeoutMs: number, { all = false } = {}) {
   const survey = await askDirectors(directors, GRACE_MS.all, timeoutMs);
   const wallMs = Date.now();
-  const members = await directors.members({ timeoutMs }).catch(() => []);
+  const members = await directors.members({ timeoutMs }, survey.answering[0]?.address).catch(() => []);
   const queried = all ? members : sampleOfNodes(members);
   return { survey, wallMs, members, queried, reports: await directors.reports(queried, { timeoutMs: REPORTS_MS }) };
 }

@@ -2,6 +2,7 @@ import {
   type ClusterMember,
   ClusterService,
   type ClusterStatus,
+  clusterMismatch,
   reasonForSilence,
   sampleOfNodes,
 } from '../admin/index.js';
@@ -90,6 +91,8 @@ export class NodeAnswers {
         asked(ACTIVITY).then(decodeNodeActivity),
         role === 'director' ? (asked(STATUS) as Promise<ClusterStatus>) : undefined,
       ]);
+      const mismatch = status && clusterMismatch(status, source.status().clusterId);
+      if (mismatch !== undefined) throw mismatch;
       accept(answer, source.clock.nowMs(), activity, status);
     } catch (error) {
       const silence = RpcError.from(error);

@@ -199,7 +199,7 @@ export function formatGroup({ group, leader }: GroupView, { answering, silent }:
   // An unresponsive member has a row in the table. Other unresponsive addresses, such as one given with --connect, are
   // listed below it.
   const notes = silent
-    .filter(({ address }) => !known.has(address))
+    .filter(({ address, error }) => !known.has(address) && error.reason !== 'CLUSTER_MISMATCH')
     .map(({ address, error }) => `${address} does not answer: ${error.message}`);
   const full = rows
     .filter(({ own }) => own?.isDiskFull === true)
