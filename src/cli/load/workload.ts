@@ -110,7 +110,11 @@ async function metadataWorkload(method: string, { client, flags }: WorkloadParts
   return {
     call: method === 'kv.put' ? () => metadata.put(nextKey(), value) : () => metadata.get(nextKey()),
     kind: 'unary',
-    cleanUp: () => metadata.delete({ prefix }, options),
+    cleanUp: () =>
+      metadata.delete({ prefix }, client.registry.connected ? options : { timeoutMs: ELECTION_MS }).catch((thrown) => {
+        const error = RpcError.from(thrown);
+        throw error.copy({}, `the keys may be left; run \`flotilla kv del --prefix ${prefix}\`: ${error.message}`);
+      }),
   };
 }
 
@@ -169,6 +173,8 @@ function payloadFor(method: string, sizeBytes: number): unknown {
 const METADATA_METHODS: readonly string[] = ['kv.put', 'kv.get'];
 const WORDS = 'the quick brown fox jumps over the lazy dog ';
 const SETUP_TIMEOUT_MS = 30_000;
+/** A client without a director waits only for an election that may be running. */
+const ELECTION_MS = 3_000;
 const CONNECT_WAIT_MS = 2_000;
 const KEYS = 1_000;
 const NAMES_MAX = 30;
