@@ -386,7 +386,8 @@ export class Activation {
 
   private async write(prepare: () => NextState): Promise<void> {
     const { store, token } = this.shard;
-    if (this.endedBecause !== undefined) throw this.lost();
+    // The token would still match in a restored store, which has the claim of the backup.
+    if (!this.confirmOwnership()) throw this.lost();
     this.isUnsaved = true;
     const next = prepare();
     try {

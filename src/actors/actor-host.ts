@@ -222,12 +222,13 @@ export class ActorHost implements Attachment, ShardHost {
   private async runMembership(signal: AbortSignal, loan?: { shard: number; leavesAtMs: number }): Promise<void> {
     const { name, prefix, leaseMs } = this.settings;
     const { metadata } = await this.worker.client();
-    const owners = await metadata.range({ prefix: `${prefix}owners/` }, { signal });
-    if (loan !== undefined && owners.items.some(({ key }) => key.startsWith(`${prefix}owners/members/`))) return;
+    if (loan !== undefined && (await metadata.count({ prefix: `${prefix}owners/members/` }, { signal })) > 0) return;
     const lease = await metadata.lease(leaseMs, { signal, timeoutMs: leaseMs });
     const released = deferred<void>();
     let membership: ShardMembership | undefined;
     try {
+      // Read under the lease, which is lost if the store begins a new history. Keys read earlier could be of the former one.
+      const owners = await metadata.range({ prefix: `${prefix}owners/` }, { signal });
       if (signal.aborted) return;
       membership = new ShardMembership(this, metadata, lease, owners);
       this.membership = membership;
@@ -259,7 +260,9 @@ export class ActorHost implements Attachment, ShardHost {
     if (isDenied) {
       message = `worker ${this.worker.id} lacks the permissions for the actors of ${name}; run \`${grantCommand(permissions)}\``;
     }
-    if (error instanceof FlotillaError || (error instanceof RpcError && isPermanentRejection(error))) {
+    // The next membership replaces a lost watch or lease.
+    const isLoss = error instanceof RpcError && ['KV_COMPACTED', 'KV_LEASE_UNKNOWN'].includes(error.reason);
+    if (error instanceof FlotillaError || (error instanceof RpcError && isPermanentRejection(error) && !isLoss)) {
       // The reason tells a gateway that the message is for operators, and not for its users.
       const denial = isDenied ? { reason: error.reason, details: error.details } : {};
       rejection = clusterError('FAILED_PRECONDITION', message, { maybeExecuted: false, ...denial });

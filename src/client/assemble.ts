@@ -157,6 +157,10 @@ export function assembleClient(
   const onShed = (): void => {
     env.counters.callsShed += 1;
   };
+  // An owner of the former history answers from its former state until it reaches the new directors.
+  const unsubscribe = watcher.directors.onNewHistory(() => {
+    env.shardOwners = new WeakMap();
+  });
   const dispose = disposerOf(watcher.directors, options);
   const { interceptors, measure = () => [] } = options;
   return {
@@ -168,7 +172,7 @@ export function assembleClient(
     measure,
     openMetadata: () => openMetadata(options, watcher.directors, onShed),
     interceptors,
-    dispose,
+    dispose: () => dispose().finally(unsubscribe),
   };
 }
 

@@ -311,6 +311,11 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     return this.deps.interceptors.length > 0 ? copyInput(method.definition.kind, input) : captureInput(method, input);
   }
 
+  /** The id of the cluster that answers this client, which names the store's history. @internal */
+  get clusterId(): string | undefined {
+    return this.deps.watcher.directors.clusterId;
+  }
+
   /** The workers that calls may go to: the registered ones, followed by lapsed ones. @internal */
   callableWorkers(): readonly WorkerRecord[] {
     const lapsed = this.env.workers.lapsed();

@@ -40,7 +40,7 @@ export interface CallEnvironment {
   /** The same for streaming calls. @internal */
   readonly streamCalls: Map<string, MethodCalls>;
   /** The workers that were last known to own each shard, by the `shardOf` function of the methods. */
-  readonly shardOwners: WeakMap<object, (NodeId | undefined)[]>;
+  shardOwners: WeakMap<object, (NodeId | undefined)[]>;
   /** Reports failures that only this client can observe to the director. */
   readonly reporter: ClientReporter;
   closed: boolean;

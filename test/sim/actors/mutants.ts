@@ -4,11 +4,13 @@ import { DeadlockDetector } from '../../../src/actors/deadlocks.js';
 import { Shard } from '../../../src/actors/shard.js';
 import { ShardMembership } from '../../../src/actors/shard-membership.js';
 import { SuspendAwareClock } from '../../../src/base/time/suspend-aware-clock.js';
+import { Histories } from '../../../src/metadata/client/history.js';
 import { Metadata, MetadataLease } from '../../../src/metadata/index.js';
 import { ServerCall } from '../../../src/rpc/server/server-call.js';
 import { type Mutant, replace, replaceGetter } from '../mutation.js';
 import { Database } from './journal.js';
 import { simulateLiveness } from './liveness.js';
+import { simulateNewHistory } from './new-history.js';
 
 interface ActorMutant extends Mutant {
   /** Those that can expose the mutation, in the order in which they are tried. */
@@ -113,6 +115,33 @@ export const MUTANTS: readonly ActorMutant[] = [
     simulate: simulateLiveness,
     breaks: /after an outage/,
     install: () => replace(ShardMembership.prototype, 'staleRecords', () => []),
+  },
+  {
+    name: 'save their former state over a restored one',
+    seeds: every(4, 1),
+    simulate: simulateNewHistory,
+    breaks: /has kept .* from the former history/,
+    install: () => replace(Histories.prototype, 'startNew', () => undefined),
+  },
+  {
+    name: 'answer reads from the former history',
+    seeds: every(4, 3),
+    simulate: simulateNewHistory,
+    breaks: /is not linearizable/,
+    install: () => replace(Histories.prototype, 'startNew', () => undefined),
+  },
+  {
+    name: 'do not rejoin in a new history',
+    seeds: every(4, 1),
+    simulate: simulateNewHistory,
+    breaks: /does not answer in the new history/,
+    install() {
+      const { run } = ShardMembership.prototype;
+      return replace(ShardMembership.prototype, 'run', async function (this: ShardMembership, onSettled: () => void) {
+        await run.call(this, onSettled).catch(() => undefined);
+        if (this.lease.lost.aborted) await new Promise(() => undefined);
+      });
+    },
   },
 ];
 
