@@ -65,6 +65,28 @@ function planReturned(state: ScheduleState, policy: OccurrencePolicy, nowMs: num
   return { state: next, run };
 }
 
+/**
+ * Takes a state over into the cluster `clusterId`. If it comes from another cluster, as after a restore, the occurrences that are
+ * due may have run there. Like interrupted runs, they run only if the handler is safe to repeat.
+ */
+export function planTakeover(
+  state: ScheduleState,
+  policy: OccurrencePolicy,
+  clusterId: string,
+  nowMs: number,
+): Transition {
+  if (state.clusterId === undefined || policy.interrupted === 'retry') return { state: { ...state, clusterId } };
+  const { settledUntilMs, returned = [] } = state;
+  const timetable = joinTimetables(state.earlier, policy.timetable);
+  const untilMs = Math.max(settledUntilMs, nowMs);
+  const count = returned.length + timetable.count(settledUntilMs, untilMs);
+  const firstMs = returned[0]?.scheduledAtMs ?? timetable.next(settledUntilMs) ?? untilMs;
+  return {
+    state: settled({ ...state, clusterId, returned: undefined }, policy.timetable, untilMs),
+    skipped: count === 0 ? undefined : { reason: 'interrupted', firstMs, count },
+  };
+}
+
 /** The occurrence of an interrupted run, unless it will be retried. */
 export function skippedByInterruption(run: Attempt, policy: OccurrencePolicy): Skipped | undefined {
   if (policy.interrupted === 'retry' && run.attempt < ATTEMPTS_MAX) return undefined;

@@ -9,6 +9,7 @@ import { execute } from './execute.js';
 import {
   isSameRun,
   planNext,
+  planTakeover,
   type Skipped,
   skippedByInterruption,
   type Transition,
@@ -23,6 +24,8 @@ interface Step {
   readonly client: ClusterClient;
   readonly store: ScheduleStore;
   readonly snapshot: ScheduleSnapshot;
+  /** The cluster in which the snapshot was read. */
+  readonly clusterId: string | undefined;
 }
 
 /**
@@ -98,7 +101,9 @@ export class ScheduleRunner implements Attachment {
         backoff.reset();
       } catch (thrown) {
         if (signal.aborted) return;
-        if (backoff.failures % FAILURES_PER_WARNING === 0) this.warn(thrown);
+        // The next step reads the state again, which is all that a lost watch requires.
+        const isWatchLost = RpcError.from(thrown).reason === 'KV_COMPACTED';
+        if (!isWatchLost && backoff.failures % FAILURES_PER_WARNING === 0) this.warn(thrown);
         await backoff.wait(signal);
       }
     }
@@ -108,16 +113,23 @@ export class ScheduleRunner implements Attachment {
     const { schedule, host } = this;
     const store = new ScheduleStore(client.metadata, schedule.name);
     const snapshot = await store.read(this.stopping.signal);
-    const step = { client, store, snapshot };
+    const { clusterId } = client;
+    const step = { client, store, snapshot, clusterId };
     const { state } = snapshot;
     const nowMs = Math.floor(host.clock.wallMs());
     const isCurrent = state?.timetable === schedule.timetable.text;
+    // A restored timetable is older than the code of the workers that are running.
+    if (state?.clusterId !== undefined && state.clusterId !== clusterId) this.isStarting = true;
     // A worker that starts with the timetable that was last replaced may be an old one that restarts during a deploy.
     const isNewer = state?.replaced === schedule.timetable.text ? state.isFallback === true : this.isStarting;
     if (state === undefined || (!isCurrent && isNewer)) {
       return await this.announce(step, nowMs);
     }
     this.isStarting = false;
+    if (isCurrent && clusterId !== undefined && state.clusterId !== clusterId) {
+      await this.commit(step, planTakeover(state, schedule, clusterId, nowMs));
+      return;
+    }
     if (snapshot.isClaimed) return await this.wait(step, 'claim', Number.POSITIVE_INFINITY);
     if (!isCurrent) return await this.standBy(step, state, nowMs);
     if (state.probedAtMs !== undefined) {
@@ -187,7 +199,8 @@ export class ScheduleRunner implements Attachment {
     const giveBack = (): Promise<unknown> =>
       this.persist(step, (state) => withReturned(state, before, run, schedule) ?? state);
     try {
-      if (this.stopping.signal.aborted) return;
+      // A restored state can match the snapshot, although another worker has claimed the occurrence since.
+      if (this.stopping.signal.aborted || step.client.clusterId !== step.clusterId) return;
       const claimed = { ...plan, state: { ...plan.state, lastRun: run } };
       const token = await this.commit(step, claimed, lease).catch(async (thrown: unknown) => {
         if (RpcError.from(thrown).maybeExecuted) await giveBack();

@@ -61,6 +61,8 @@ export interface ScheduleState extends Omit<ScheduleStatus, 'name'> {
   readonly isFallback?: boolean | undefined;
   /** Asks whether a running worker has the stored timetable. Such a worker answers by deleting this field. */
   readonly probedAtMs?: number | undefined;
+  /** The cluster in which workers last used this state. In another one, it may lack runs that have happened. */
+  readonly clusterId?: string | undefined;
 }
 
 export function keysOf(name: string): { readonly prefix: string; readonly state: string; readonly claim: string } {

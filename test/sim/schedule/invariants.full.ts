@@ -1,6 +1,8 @@
+import { ClusterClient } from '../../../src/client/index.js';
 import { Metadata, type RangeResult, type Transaction } from '../../../src/metadata/index.js';
 import { expose, seedsUpTo } from '../mutant-seeds.js';
-import { type Mutant, replace } from '../mutation.js';
+import { type Mutant, replace, replaceGetter } from '../mutation.js';
+import { simulateRestore } from './restore.js';
 import { simulateSchedule } from './simulate.js';
 
 const { txn, range } = Metadata.prototype;
@@ -49,4 +51,10 @@ describe('the invariants of schedules', () => {
       await expose('schedules', mutant, seedsUpTo(20), simulateSchedule);
     });
   }
+
+  it('fail for a schedule that does not notice a restore', async () => {
+    const install = () => replaceGetter(ClusterClient.prototype, 'clusterId', () => undefined);
+    const mutant = { name: 'does not notice a restore', breaks: /no occurrence runs twice/, install };
+    await expose('schedules', mutant, seedsUpTo(20), simulateRestore);
+  });
 });

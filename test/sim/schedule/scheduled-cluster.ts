@@ -38,6 +38,14 @@ export async function scheduledCluster(seed: string, directorCount = 1, rights =
       cluster.kill(node);
       cluster.process(node).kill();
     },
+    /** Starts a director in place of the only one, which was killed: from a backup, or empty and with its wall clock set by `skewMs`. */
+    async replaceDirector(backup?: readonly Uint8Array[], skewMs = 0) {
+      const director = await (backup === undefined ? cluster.founder(1, 1) : cluster.restored(backup));
+      cluster.process(director).jumpWallClock(skewMs);
+      directors[0] = director;
+      await cluster.run(director.begin());
+      if (backup === undefined) await cluster.run(cluster.client('operator').admin.setAccess('worker:*', rights));
+    },
     status: async () => (await cluster.run(listSchedules(operator.metadata)))[0] as ScheduleStatus,
     /** Seconds since the simulation began. */
     secondOf: (date: Date | number) => (Number(date) - Date.UTC(2026, 0, 1)) / 1_000,
