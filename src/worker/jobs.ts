@@ -33,6 +33,10 @@ export class WorkerJobs {
     if (!this.isStopping) this.runner?.onReadinessChange();
   }
 
+  onNewHistory(): void {
+    this.runner?.onNewHistory();
+  }
+
   drain(timeoutMs: number): Promise<void> | undefined {
     this.isStopping = true;
     return this.runner?.drain(timeoutMs);

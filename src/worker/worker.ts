@@ -428,6 +428,7 @@ export class Worker implements AsyncDisposable {
       if (this.access.may(this.runtime.identity, 'call') === true) this.nodeClient.prepare();
     });
     this.causes.onChange(() => this.applyReadiness());
+    this.directors.onNewHistory(() => this.jobs.onNewHistory());
     this.applyReadiness();
     endpoint.listen((connection) => this.server.accept(connection));
     bulkEndpoint?.listen((connection) => this.server.accept(connection));

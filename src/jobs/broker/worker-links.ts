@@ -22,8 +22,8 @@ export class WorkerLinks {
   }
 
   /**
-   * A name for a claim, a session or a progress message. It is random instead of a revision: a worker can outlive a cluster
-   * that is restored from a backup, where revisions repeat, and would then report its old result for another job.
+   * A name for a claim, a session or a progress message. It is random, because a worker can outlive a cluster, and must not
+   * report its old result for a job of the next one.
    */
   uniqueName(): string {
     return `${this.namePrefix}${++this.lastNumber}`;

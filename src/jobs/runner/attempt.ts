@@ -63,6 +63,7 @@ export class Attempt {
   readonly order: AttemptOrder;
   /** Whether it has ended or been told to. */
   isEnding = false;
+  hasEnded = false;
   private readonly deps: RunnerDependencies;
   private readonly report = deferred<FinalReport>();
   private readonly waitsForSlot: boolean;
@@ -74,7 +75,6 @@ export class Attempt {
   /** Keeps queues from starting a returned job. Its signal is not enough, because an interceptor may have replaced that. */
   private withdrawal: RpcError | undefined;
   private endWait: (() => void) | undefined;
-  private hasEnded = false;
 
   /** @param waitsForSlot whether it waits here while other calls hold the slots, instead of ending as `busy` */
   constructor(deps: RunnerDependencies, order: AttemptOrder, waitsForSlot: boolean) {

@@ -8,7 +8,7 @@ import {
 } from '../protocol/messages.js';
 import { Attempt, type RunnerDependencies } from './attempt.js';
 import { LeaseClock, TICK_MS } from './lease-clock.js';
-import { Reporter } from './reporter.js';
+import { NEW_HISTORY, Reporter } from './reporter.js';
 
 /**
  * Runs jobs on one worker. It takes attempts from the leader with a long poll. An attempt is remembered
@@ -53,6 +53,12 @@ export class JobRunner {
   onReadinessChange(): void {
     this.polling.abort();
     this.wake();
+  }
+
+  /** Ends all attempts, because their claims belong to the former history. */
+  onNewHistory(): void {
+    for (const attempt of this.attempts.values()) attempt.stop(RpcError.of('JOB_CLAIM_LOST', NEW_HISTORY));
+    this.reporter.onNewHistory(this.attempts);
   }
 
   /** Takes no more jobs, lets the attempts finish, and aborts them in time to report that. */
@@ -109,7 +115,7 @@ export class JobRunner {
     const { signal } = this.polling;
     const client = await this.deps.client();
     const running: string[] = [];
-    const ending: string[] = [];
+    const ending = [...this.reporter.pending].filter((token) => !this.attempts.has(token));
     for (const [token, { isEnding }] of this.attempts) {
       if (isEnding) ending.push(token);
       else running.push(token);

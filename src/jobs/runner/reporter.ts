@@ -1,4 +1,4 @@
-import { LIMITS, messageOf, pause, REASONS, RpcError, type RpcReason } from '../../base/index.js';
+import { LIMITS, linkSignals, messageOf, pause, REASONS, RpcError, type RpcReason } from '../../base/index.js';
 import {
   type AttemptReport,
   BATCH_BYTES,
@@ -7,7 +7,7 @@ import {
   type ReportBase,
   type ReportReply,
 } from '../protocol/messages.js';
-import type { AttemptListener, RunnerDependencies } from './attempt.js';
+import type { Attempt, AttemptListener, RunnerDependencies } from './attempt.js';
 
 /** Sends the reports of a worker's attempts to the leader in batches, and repeats each one until it is acknowledged. */
 export class Reporter implements AttemptListener {
@@ -18,6 +18,10 @@ export class Reporter implements AttemptListener {
   private readonly reports = new Map<string, AttemptReport>();
   private readonly checks = new Map<string, ReportBase>();
   private readonly ready = new Set<string>();
+  /** The tokens of the attempts that were unacknowledged when the worker left a history. */
+  private readonly orphans = new Set<string>();
+  /** Ends the request that was made for the present history. */
+  private history = new AbortController();
   private isReporting = false;
   private sequence = 0;
   private batchBytes = BATCH_BYTES;
@@ -29,8 +33,25 @@ export class Reporter implements AttemptListener {
     this.onAcknowledged = onAcknowledged;
   }
 
+  /** The tokens of the reports that wait for an acknowledgement. */
+  get pending(): Iterable<string> {
+    return this.reports.keys();
+  }
+
+  /**
+   * From now on, these attempts are reported as aborted, whatever their outcome: the new history may have their claims, but it
+   * lacks what their handlers have written. Every later history gets that report too. Suppose that a restore is abandoned, and
+   * the former directors return. They would take an attempt that the worker has forgotten for undelivered, and start it again.
+   */
+  onNewHistory(attempts: ReadonlyMap<string, Pick<Attempt, 'hasEnded'>>): void {
+    this.history.abort();
+    this.history = new AbortController();
+    for (const token of attempts.keys()) this.orphans.add(token);
+    for (const token of this.orphans) if (attempts.get(token)?.hasEnded !== false) this.send(orphanReport(token));
+  }
+
   send(report: AttemptReport): void {
-    this.reports.set(report.token, report);
+    this.reports.set(report.token, this.orphans.has(report.token) ? orphanReport(report.token) : report);
     // A final report includes the check.
     if (report.type !== 'progress') this.checks.delete(report.token);
     if (!this.isReporting) void this.reportAll();
@@ -73,9 +94,11 @@ export class Reporter implements AttemptListener {
     const checks = firstBatch(this.checks.values(), this.batchBytes * CHECKS_SHARE);
     const ready = [...this.ready];
     this.ready.clear();
+    const { signal, unlink } = linkSignals(this.closed, this.history.signal);
     const { postponed } = await client
       .service(JobService)
-      .report({ instance, sequence: ++this.sequence, reports, checks, ready }, { signal: this.closed })
+      .report({ instance, sequence: ++this.sequence, reports, checks, ready }, { signal })
+      .finally(unlink)
       .catch((thrown: unknown) => this.replaceRejected(reports, RpcError.from(thrown)));
     for (const check of checks) {
       if (this.checks.get(check.token) === check) this.checks.delete(check.token);
@@ -121,6 +144,10 @@ export class Reporter implements AttemptListener {
   }
 }
 
+function orphanReport(token: string): AttemptReport {
+  return { token, type: 'aborted', why: NEW_HISTORY };
+}
+
 /** As many as fit, but at least one. */
 function firstBatch<Report extends ReportBase>(reports: Iterable<Report>, bytesMax: number): Report[] {
   const batch: Report[] = [];
@@ -139,6 +166,7 @@ function estimatedBytes(report: AttemptReport | ReportBase): number {
   return 'output' in report ? bytes + report.output.length : bytes;
 }
 
+export const NEW_HISTORY = 'the cluster was restored or replaced during the attempt';
 const UNDELIVERABLE: readonly RpcReason[] = ['MESSAGE_TOO_LARGE', 'INPUT_INVALID', 'MESSAGE_UNDECODABLE'];
 /** Checks get this fraction of a batch in addition. */
 const CHECKS_SHARE = 1 / 8;
