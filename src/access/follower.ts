@@ -45,7 +45,9 @@ export class AccessFollower {
   private readonly deps: AccessFollowerDependencies;
   private readonly ended = new AbortController();
   private running: Promise<void> | undefined;
-  private readonly firstState = deferred<void>();
+  private firstState = deferred<void>();
+  /** The last state of the former history, which applies until the present one has sent its own. */
+  private former: AccessState | undefined;
   private readonly backoff: Backoff;
   /** Ends the current attempt and the backoff after it. */
   private attempt = new AbortController();
@@ -64,21 +66,25 @@ export class AccessFollower {
     return processHealth(this.deps.clock).leaseClock.nowMs() - this.receivedMs;
   }
 
+  private get hasState(): boolean {
+    return this.deps.control.state !== this.former;
+  }
+
   start(): void {
     this.running ??= this.run();
   }
 
   /**
-   * Resolves when the node knows the rules. Skips the current backoff.
+   * Resolves when the node knows the rules of the present history. Skips the current backoff.
    *
    * @throws RpcError `STARTING` after `timeoutMs`
    */
   async known(timeoutMs: number): Promise<void> {
-    const { control, clock, director } = this.deps;
-    if (control.state !== undefined) return;
+    const { clock, director } = this.deps;
+    if (this.hasState) return;
     this.skipBackoff();
     await waitAtMost(clock, timeoutMs, this.firstState.promise, this.ended.signal);
-    if (control.state !== undefined) return;
+    if (this.hasState) return;
     const { limitError } = this;
     if (limitError !== undefined) throw RpcError.of('STARTING', limitError.message, { cause: limitError });
     const address = director();
@@ -89,6 +95,13 @@ export class AccessFollower {
   /** Follows the director that the node has just found, instead of waiting for a silent one or for the backoff. @internal */
   onDirectorFound(address: SocketAddress): void {
     if (this.watched === undefined || !sameAddress(this.watched, address)) this.restart();
+  }
+
+  /** Asks the new cluster for its state now. @internal */
+  onNewHistory(): void {
+    if (this.hasState) this.firstState = deferred<void>();
+    this.former = this.deps.control.state;
+    this.restart();
   }
 
   /**
@@ -195,8 +208,21 @@ export class AccessFollower {
     this.isFollowing = true;
     this.receivedMs = processHealth(this.deps.clock).leaseClock.nowMs();
     this.deps.control.replace(state);
+    if (this.former !== undefined) this.warnOfDifference(this.former, state);
+    this.former = undefined;
     for (const expiry of this.deps.expiries ?? []) expiry.confirm(requestedMs);
     this.firstState.resolve();
+  }
+
+  /**
+   * A restore undoes later revocations. Keeping them here would only hide that, because the directors and every restarted node
+   * accept those certificates. But running nodes are the only ones that can still name them.
+   */
+  private warnOfDifference(former: AccessState, state: AccessState): void {
+    const noLongerDenied = former.denied.filter((fingerprint) => !this.deps.control.isDenied(fingerprint));
+    if (noLongerDenied.length === 0 && former.digest === state.digest) return;
+    const message = 'the access rules or the deny list of the new cluster differ: repeat the revocations that it lacks';
+    this.deps.logger.warn({ noLongerDenied }, message);
   }
 }
 

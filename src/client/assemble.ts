@@ -220,6 +220,7 @@ function directorWatches(
   const { runtime, settings, watching } = parts;
   const directors = directorsOf(parts, { workers, onFound: (address) => accessFollower?.onDirectorFound(address) });
   const accessFollower = accessFollowerOf(parts, directors.channels, () => directors.current);
+  if (accessFollower !== undefined) directors.onNewHistory(() => accessFollower.onNewHistory());
   const onDenied = accessFollower?.onDenied.bind(accessFollower);
   const watcher = new RegistryWatcher({
     onDenied,

@@ -428,7 +428,9 @@ export class Worker implements AsyncDisposable {
       if (this.access.may(this.runtime.identity, 'call') === true) this.nodeClient.prepare();
     });
     this.causes.onChange(() => this.applyReadiness());
-    this.directors.onNewHistory(() => this.jobs.onNewHistory());
+    this.directors.onNewHistory(() => {
+      for (const part of [this.accessFollower, this.jobs]) part.onNewHistory();
+    });
     this.applyReadiness();
     endpoint.listen((connection) => this.server.accept(connection));
     bulkEndpoint?.listen((connection) => this.server.accept(connection));
