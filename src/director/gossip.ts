@@ -102,7 +102,6 @@ export class DirectorGossip {
       id: runtime.identity.id,
       role: 'director',
       address,
-      clusterId,
       channels,
       knowsDenied: this.deps.knowsDenied,
       keyring: new Keyring(clusterId, keys),

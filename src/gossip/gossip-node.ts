@@ -36,6 +36,7 @@ import { DatagramTransport } from './datagram-transport.js';
 import { EventHub } from './event-hub.js';
 import { implementGossip } from './handlers.js';
 import { MemberCalls } from './member-calls.js';
+import type { GossipSecrets } from './service.js';
 
 /**
  * A member of the cluster's gossip. It connects a {@link GossipCore} to the clock, to encrypted datagrams on the node's
@@ -46,16 +47,16 @@ import { MemberCalls } from './member-calls.js';
  */
 export class GossipNode {
   /** The handlers for the calls of other members. Pass it to the node's `RpcServer`. @internal */
-  readonly service: Implementation;
+  service: Implementation;
   readonly options: GossipOptions;
   /** The keyring from the constructor. Changes take effect with the next datagram. */
   readonly keyring: GossipNodeOptions['keyring'];
   private readonly init: GossipNodeOptions;
   private readonly clock: Clock;
   private readonly logger: Logger;
-  private readonly core: GossipCore;
+  private core: GossipCore;
   private readonly transport: DatagramTransport;
-  private readonly calls: MemberCalls;
+  private calls: MemberCalls;
   private readonly hub: EventHub<MembershipEvent>;
   private readonly timer: DeadlineTimer;
   private readonly joinWaiters = new Set<() => void>();
@@ -65,24 +66,31 @@ export class GossipNode {
 
   /** @throws FlotillaError `OPTION_INVALID` @internal */
   constructor(init: GossipNodeOptions) {
-    const { id, address, clusterId, clock, logger, random, keyring } = init;
+    const { clock, logger, keyring } = init;
     this.init = init;
     this.clock = clock;
     this.logger = logger;
     this.keyring = keyring;
     this.options = init.options;
     const tags = memberTags(init.tags ?? {}, init.role);
-    const seed = Buffer.from(random.bytes(16)).toString('hex');
-    const known = init.known ?? [];
-    const now = { nowMs: clock.nowMs(), wallMs: clock.wallMs() };
-    this.core = new GossipCore({ id, address, tags, options: this.options, seed, ...now, known });
+    [this.core, this.calls, this.service] = this.newParts(tags, init.known ?? []);
     this.hub = new EventHub(logger);
     this.timer = new DeadlineTimer(processHealth(clock), () => this.tick(), LIVENESS_TIMER);
-    const envelope = new ClusterEnvelope(clusterId);
-    const pump = (): void => this.pump();
     this.transport = new DatagramTransport(init, (datagram, from) => this.receive(datagram, from));
-    this.calls = new MemberCalls({
-      core: this.core,
+    this.pump();
+  }
+
+  /** Creates everything that belongs to the keyring's cluster. */
+  private newParts(tags: Tags, known: readonly Alive[]): [GossipCore, MemberCalls, Implementation] {
+    const { init, clock, keyring, options } = this;
+    const { id, address, random } = init;
+    const seed = Buffer.from(random.bytes(16)).toString('hex');
+    const now = { nowMs: clock.nowMs(), wallMs: clock.wallMs() };
+    const core = new GossipCore({ id, address, tags, options, seed, ...now, known });
+    const envelope = new ClusterEnvelope(keyring.clusterId);
+    const pump = (): void => this.pump();
+    const calls = new MemberCalls({
+      core,
       self: id,
       envelope,
       channels: init.channels,
@@ -90,23 +98,22 @@ export class GossipNode {
       pump,
       exchangeTimeoutMs: Math.max(EXCHANGE_TIMEOUT_MS_MIN, 2 * this.options.probeIntervalMs),
       roleOf: (peer) => {
-        const member = this.core.member(peer);
+        const member = core.member(peer);
         return member === undefined ? undefined : roleOf(member);
       },
     });
-    this.service = implementGossip({
-      core: this.core,
+    const service = implementGossip({
+      core,
       envelope,
       clock,
       pump,
-      clusterId,
       keyring,
       knowsDenied: init.knowsDenied ?? (() => true),
       checkOpen: () => {
         if (this.isClosed) throw new RpcError('UNAVAILABLE', 'gossip is closed at this node');
       },
     });
-    this.pump();
+    return [core, calls, service];
   }
 
   get id(): NodeId {
@@ -156,6 +163,30 @@ export class GossipNode {
     if (signal?.aborted === true) throw RpcError.of('CANCELLED_BY_CALLER', 'the join was cancelled');
     const why = this.calls.lastFailure ?? 'no answer';
     throw new FlotillaError('JOIN_FAILED', `no member answered at ${others.map(formatAddress).join(', ')}: ${why}`);
+  }
+
+  /**
+   * Replaces the keys. If they are those of another cluster, all members leave this node's view, so that it carries none of them
+   * over; call `join` then. Listeners and iterators continue.
+   *
+   * @returns whether the node has changed its cluster
+   * @internal
+   */
+  useSecrets({ clusterId, keys }: Pick<GossipSecrets, 'clusterId' | 'keys'>): boolean {
+    const { core, keyring } = this;
+    if (this.isClosed || core.member(this.id)?.state === 'left') return false;
+    const isSameCluster = clusterId === keyring.clusterId;
+    keyring.clusterId = clusterId;
+    keyring.replace(keys);
+    if (isSameCluster) return false;
+    this.calls.close();
+    [this.core, this.calls, this.service] = this.newParts(core.self.tags, []);
+    const atMs = this.clock.nowMs();
+    for (const member of core.membersWhere(({ id }, state) => id !== this.id && state !== 'left')) {
+      this.publish({ type: 'left', member: { ...member, state: 'left' }, atMs });
+    }
+    if (core.isPartitionSuspected) this.publish({ type: 'partitionHealed', missing: [], share: 0, atMs });
+    return true;
   }
 
   /**
@@ -377,9 +408,7 @@ export interface GossipNodeOptions {
   readonly address: SocketAddress;
   /** Labels that all members see. Names that begin with `~` are reserved. */
   readonly tags?: Tags | undefined;
-  /** The same for all members of a cluster. Messages from other clusters are rejected. */
-  readonly clusterId: string;
-  /** The keys of the cluster, with the same cluster id. They may be changed while the node runs. */
+  /** The cluster's id and keys. Messages from other clusters are rejected. The keys may be changed while the node runs. */
   readonly keyring: Keyring;
   readonly options: GossipOptions;
   /**

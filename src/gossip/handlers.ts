@@ -11,7 +11,6 @@ import { GossipService } from './service.js';
 export interface GossipHandlersDependencies {
   readonly core: GossipCore;
   readonly envelope: ClusterEnvelope;
-  readonly clusterId: string;
   readonly keyring: Keyring;
   readonly clock: Clock;
   pump(): void;
@@ -70,7 +69,7 @@ export function implementGossip(deps: GossipHandlersDependencies): Implementatio
       checkOpen();
       checkMember(context);
       if (!deps.knowsDenied()) throw withoutDenyList();
-      return { clusterId: deps.clusterId, keys: deps.keyring.keys(), observed: formatAddress(context.remote) };
+      return { clusterId: deps.keyring.clusterId, keys: deps.keyring.keys(), observed: formatAddress(context.remote) };
     },
   });
 }

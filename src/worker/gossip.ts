@@ -86,9 +86,9 @@ export class WorkerGossip {
       .map(formatAddress);
   }
 
-  /** The other workers that are alive. */
-  otherWorkers(): readonly { readonly id: NodeId; readonly address: SocketAddress }[] {
-    return this.gossip?.peers('worker', ['alive']) ?? [];
+  /** The other workers in this state. */
+  otherWorkers(state: 'alive' | 'dead'): readonly { readonly id: NodeId; readonly address: SocketAddress }[] {
+    return this.gossip?.peers('worker', [state]) ?? [];
   }
 
   /** Returns the addresses of the directors. It waits at most `timeoutMs` until one is known. */
@@ -108,11 +108,16 @@ export class WorkerGossip {
     // A director is reachable, so try to join now: gossip is how this worker finds the others when that one is gone.
     // This runs on every lease renewal, and `abort` creates an exception even for a signal that is already aborted.
     if (!this.backingOff.signal.aborted) this.backingOff.abort();
-    if (this.keysVersion === version) return;
+    if (this.keysVersion === version || this.isRefreshing) return;
     const isFirst = this.keysVersion === undefined;
     this.keysVersion = version;
     // The keys of the first reported version have just been fetched.
     if (!isFirst) void this.refresh();
+  }
+
+  /** Key versions of different histories cannot be compared. */
+  onNewHistory(): void {
+    this.keysVersion = UNCONFIRMED_VERSION;
   }
 
   /** Notifies the other members that this worker is leaving. */
@@ -169,7 +174,6 @@ export class WorkerGossip {
       role: 'worker',
       address: this.addressFrom(secrets.observed),
       tags,
-      clusterId,
       channels: this.deps.channels,
       knowsDenied: this.deps.hasDenyList,
       keyring: new Keyring(clusterId, keys),
@@ -179,8 +183,12 @@ export class WorkerGossip {
     // That worker may be on the deny list, and have the keys from before its revocation.
     if (secrets.sourceRole !== 'director') this.keysVersion = UNCONFIRMED_VERSION;
     this.startedOrClosed.resolve();
-    // Each seed would cost a handshake and send the whole member list, so the others are only asked if the first attempt fails.
-    await gossip.join([secrets.source], { timeoutMs: this.askTimeoutMs }).catch(() => undefined);
+    await this.meet(gossip, secrets.source);
+  }
+
+  /** Each seed would cost a handshake and send the whole member list, so the others are only asked if the first attempt fails. */
+  private async meet(gossip: GossipNode, source: SocketAddress): Promise<void> {
+    await gossip.join([source], { timeoutMs: this.askTimeoutMs }).catch(() => undefined);
     await gossip.join(this.deps.seeds(), { timeoutMs: 0 });
   }
 
@@ -193,13 +201,19 @@ export class WorkerGossip {
     return { host: unmapIpv4(host), port: advertise.port };
   }
 
+  /** Asks only the director that has reported the version, because any other member may still be in a former history. */
   private async refresh(): Promise<void> {
-    const { runtime } = this.deps;
-    if (this.isRefreshing || this.gossip === undefined) return;
+    const { gossip } = this;
+    const { runtime, channels, director } = this.deps;
+    if (gossip === undefined) return;
     this.isRefreshing = true;
     try {
-      const { keys } = await this.fetchSecrets();
-      this.gossip.keyring.replace(keys);
+      const secrets = await fetchGossipSecrets({
+        channels,
+        seeds: [director() ?? []].flat(),
+        timeoutMs: this.askTimeoutMs,
+      });
+      if (gossip.useSecrets(secrets)) await this.meet(gossip, secrets.source);
     } catch (thrown) {
       this.keysVersion = UNCONFIRMED_VERSION;
       runtime.logger.warn({ error: RpcError.from(thrown).message }, 'the new gossip keys could not be fetched');

@@ -9,8 +9,9 @@ export interface PeerRulesDependencies {
   readonly control: Pick<AccessControl, 'state' | 'setExpired'>;
   readonly follower: () => Pick<AccessFollower, 'isFollowing' | 'stateAgeMs' | 'skipBackoff'>;
   readonly channels: Pick<ChannelPool, 'ask'>;
-  /** The other workers that gossip reports as alive. */
-  readonly peers: () => readonly Peer[];
+  /** The other workers that gossip reports in this state. */
+  readonly peers: (state: 'alive' | 'dead') => readonly Peer[];
+  readonly clusterId: () => string | undefined;
 }
 
 interface Peer {
@@ -21,17 +22,19 @@ interface Peer {
 /**
  * Stops a worker that is cut off from the directors once another worker has newer access rules.
  *
- * Rules are newer if they differ and a director has confirmed them more recently. Version numbers would go back after a restore.
+ * Rules are newer if they differ and a director has confirmed them more recently. Version numbers of different histories cannot be compared.
  * A peer cannot prove its report, so the report counts only while this worker reaches no director, and only while it is repeated.
  */
 export class PeerRules {
   private readonly deps: PeerRulesDependencies;
   private readonly ended = new AbortController();
+  /** The clusters whose rules this worker has had. `undefined` stands for one whose directors do not name it. */
+  private readonly clusters = new Set<string | undefined>();
   private running: Promise<void> | undefined;
   /** Since when a peer has reported newer rules, who did so last, and when. */
   private evidence: { readonly sinceMs: number; readonly witness: NodeId; readonly lastMs: number } | undefined;
   /** The peer whose answer to the last question has reported newer rules. */
-  private askAgain: NodeId | undefined;
+  private askAgain: Peer | undefined;
   /** The peers of the current round of questions, and how many of them have been asked. */
   private round: readonly Peer[] = [];
   private asked = 0;
@@ -40,9 +43,12 @@ export class PeerRules {
     this.deps = deps;
   }
 
-  /** Answers a peer's question. */
-  get report(): RulesReport {
+  /** Answers a peer's question, unless this worker is a stranger at the address of one in that peer's cluster. */
+  reportFor(cluster: string | undefined): RulesReport {
     const { control, follower } = this.deps;
+    if (cluster !== undefined && !this.clusters.has(cluster) && !this.clusters.has(undefined)) {
+      throw RpcError.of('CLUSTER_MISMATCH', 'the worker belongs to another cluster');
+    }
     const { stateAgeMs, isFollowing } = follower();
     return { digest: control.state?.digest, ageMs: isFollowing ? Math.min(stateAgeMs, WATCH_LAG_MS) : stateAgeMs };
   }
@@ -56,6 +62,7 @@ export class PeerRules {
 
   /** A director has sent the current rules. */
   confirm(): void {
+    this.clusters.add(this.deps.clusterId());
     this.evidence = undefined;
     this.deps.control.setExpired(this, undefined);
   }
@@ -84,20 +91,21 @@ export class PeerRules {
   }
 
   private async askPeer(): Promise<void> {
-    const { runtime, channels, control, follower } = this.deps;
+    const { runtime, channels, control, follower, clusterId } = this.deps;
     const { state } = control;
-    const peer = state?.digest === undefined ? undefined : this.choosePeer();
+    const peer = state?.digest === undefined ? undefined : (this.askAgain ?? this.choosePeer());
     if (peer === undefined) return;
     this.askAgain = undefined;
     const ownAgeMs = follower().stateAgeMs;
     const askedMs = runtime.clock.nowMs();
     const target = { address: peer.address, role: 'worker', id: peer.id } as const;
     const options = { priority: 'control', timeoutMs: ASK_TIMEOUT_MS } as const;
-    const report = v.safeParse(reportSchema, await channels.ask(target, REPORT, {}, options).catch(() => undefined));
+    const answer = await channels.ask(target, REPORT, { cluster: clusterId() }, options).catch(() => undefined);
+    const report = v.safeParse(reportSchema, answer);
     if (!report.success || control.state !== state) return;
     const { digest, ageMs } = report.output;
     if (digest !== state?.digest && ageMs < ownAgeMs) {
-      this.askAgain = peer.id;
+      this.askAgain = peer;
       if (this.evidence === undefined) follower().skipBackoff();
       this.evidence = { sinceMs: this.evidence?.sinceMs ?? askedMs, witness: peer.id, lastMs: askedMs };
     } else if (peer.id === this.evidence?.witness) {
@@ -106,17 +114,16 @@ export class PeerRules {
   }
 
   /**
-   * The witness while it answers, and otherwise a few random peers round-robin. Each round replaces only one of them, because a new
-   * peer costs a handshake, and all workers ask for as long as the directors are down.
+   * Returns a few random peers round-robin. Each round replaces only one of them, because a new peer costs a handshake, and all
+   * workers ask for as long as the directors are down. It ends with a failed peer, which may only have moved to a new history.
    */
   private choosePeer(): Peer | undefined {
-    const peers = this.deps.peers();
-    const witness = peers.find(({ id }) => id === this.askAgain);
-    if (witness !== undefined) return witness;
     if (this.asked >= this.round.length) {
+      const { random } = this.deps.runtime;
+      const [peers, failed] = [this.deps.peers('alive'), this.deps.peers('dead')];
       const kept = this.round.slice(1).flatMap(({ id }) => peers.find((peer) => peer.id === id) ?? []);
       const others = peers.filter((peer) => !kept.includes(peer));
-      this.round = [...kept, ...sample(others, ROUND_PEERS - kept.length, this.deps.runtime.random)];
+      this.round = [...kept, ...sample(others, ROUND_PEERS - kept.length, random), ...sample(failed, 1, random)];
       this.asked = 0;
     }
     this.asked += 1;
@@ -125,11 +132,11 @@ export class PeerRules {
 }
 
 /** Serves `flotilla.rules`, also while the worker is not ready. */
-export function implementPeerRules(report: () => RulesReport): Implementation {
+export function implementPeerRules(report: PeerRules['reportFor']): Implementation {
   return implement(RulesService, {
-    report: (_input, { peer }) => {
+    report: (input, { peer }) => {
       if (peer.role === 'client') throw RpcError.of('FORBIDDEN', `${peer.id} is a client; only members compare rules`);
-      return report();
+      return report(input?.cluster);
     },
   });
 }
@@ -141,7 +148,7 @@ interface RulesReport {
   readonly ageMs: number;
 }
 
-const RulesService = defineService('flotilla.rules', { report: unary<Record<string, never>, RulesReport>() });
+const RulesService = defineService('flotilla.rules', { report: unary<{ readonly cluster?: string }, RulesReport>() });
 const REPORT = methodRef(RulesService, 'report');
 const reportSchema = v.object({ digest: v.string(), ageMs: v.pipe(v.number(), v.minValue(0)) });
 

@@ -167,7 +167,8 @@ export class Worker implements AsyncDisposable {
       control: this.access,
       follower: () => this.accessFollower,
       channels: this.directors.channels,
-      peers: () => this.gossip?.otherWorkers() ?? [],
+      peers: (state) => this.gossip?.otherWorkers(state) ?? [],
+      clusterId: () => directors.clusterId,
     });
     this.accessFollower = this.newAccessFollower(options);
     // Nothing closes a worker whose constructor throws, so whatever starts a timer comes last.
@@ -429,7 +430,7 @@ export class Worker implements AsyncDisposable {
     });
     this.causes.onChange(() => this.applyReadiness());
     this.directors.onNewHistory(() => {
-      for (const part of [this.accessFollower, this.jobs]) part.onNewHistory();
+      for (const part of [this.accessFollower, this.jobs, this.gossip]) part?.onNewHistory();
     });
     this.applyReadiness();
     endpoint.listen((connection) => this.server.accept(connection));
@@ -528,7 +529,7 @@ export class Worker implements AsyncDisposable {
           instance: this.instance,
           unready: () => this.unready,
         }),
-        implementPeerRules(() => this.peerRules.report),
+        implementPeerRules((cluster) => this.peerRules.reportFor(cluster)),
         lateImplementation(GossipService, () => this.gossip?.node?.service, 'the node does not gossip yet'),
       ],
       clock,
@@ -594,7 +595,7 @@ export class Worker implements AsyncDisposable {
       seeds: directors,
       open: channelOpener(this.runtime, settings),
       gossipedDirectors: () => this.gossip?.knownDirectors() ?? [],
-      workers: () => this.gossip?.otherWorkers() ?? [],
+      workers: () => this.gossip?.otherWorkers('alive') ?? [],
       isPatient: start.isPatient,
       onRejection: start.onRejection,
       onFound: (address) => this.accessFollower.onDirectorFound(address),

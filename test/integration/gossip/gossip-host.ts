@@ -40,11 +40,10 @@ export class GossipHost {
   constructor(role: NodeRole, id: string, options: GossipHostOptions) {
     const { endpoint, clock, random } = options;
     const identity = testIdentity(role, id);
-    const { clusterId = CLUSTER } = options;
     this.endpoint = endpoint;
     this.node = new GossipNode({
-      ...{ id: identity.id, role, address: endpoint.address, clusterId, random },
-      keyring: new Keyring(clusterId, [KEY]),
+      ...{ id: identity.id, role, address: endpoint.address, random },
+      keyring: new Keyring(CLUSTER, [KEY]),
       channels: new ChannelPool(
         (target) => new RpcChannel({ endpoint, target, identity, clock, random, logger: silentLogger }),
         clock,

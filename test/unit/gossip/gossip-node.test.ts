@@ -271,8 +271,7 @@ describe('a gossip node', () => {
 
   it('does not mix with another cluster, by datagrams or by lanes', async () => {
     const [director] = (await world.cluster(1)) as [GossipHost];
-    const clusterId = 'another';
-    const foreign = world.host('worker', 'x1', { clusterId, keyring: new Keyring(clusterId, [KEY]) });
+    const foreign = world.host('worker', 'x1', { keyring: new Keyring('another', [KEY]) });
     const failure = await failureOf(world.run(foreign.node.join([director.address], { timeoutMs: 5_000 })));
     expect(failure.message).to.contain('another cluster');
     expect(director.node.member(nodeId('x1'))).to.equal(undefined);
@@ -297,7 +296,7 @@ describe('a gossip node', () => {
     expect(secrets).to.deep.include({ clusterId: CLUSTER, keys: [KEY] });
     expect(secrets.observed).to.match(/^127\.0\.0\.1:\d+$/);
     const { clusterId } = secrets;
-    const joined = world.host('worker', 'w3', { clusterId, keyring: new Keyring(clusterId, secrets.keys) });
+    const joined = world.host('worker', 'w3', { keyring: new Keyring(clusterId, secrets.keys) });
     await world.run(joined.node.join([seed.address]));
     const refused = await failureOf(fetchAs('client', 'c1'));
     expect(refused).to.have.property('code', 'JOIN_FAILED');

@@ -14,19 +14,25 @@ function cutOff(reports: Record<string, unknown>, digest: string | null = 'own')
   control.replace({ rules: [], denied: [], digest: digest ?? undefined });
   const counts = { questions: 0, skippedBackoffs: 0 };
   const follower = { isFollowing: false, stateAgeMs: 60_000, skipBackoff: () => (counts.skippedBackoffs += 1) };
-  const hooks = { onQuestion: (_peer: string) => {} };
+  const hooks = { onQuestion: (_peer: string) => {}, cluster: 'own' as string | undefined };
+  const inputs: unknown[] = [];
   const rules = new PeerRules({
     runtime: { clock, random: new Prng(1) },
     control,
     follower: () => follower,
     channels: {
-      ask: async ({ id }) => {
+      ask: async ({ id }, _method, input) => {
+        inputs.push(input);
         counts.questions += 1;
         hooks.onQuestion(id!);
         return reports[id!] ?? Promise.reject(RpcError.of('CONNECT_FAILED', 'no answer'));
       },
     },
-    peers: () => Object.keys(reports).map((id) => ({ id: nodeId(id), address: { host: '10.0.0.1', port: 1 } })),
+    peers: (state) =>
+      Object.keys(reports)
+        .filter((id) => id.startsWith('failed') === (state === 'dead'))
+        .map((id) => ({ id: nodeId(id), address: { host: '10.0.0.1', port: 1 } })),
+    clusterId: () => hooks.cluster,
   });
   rules.onLost();
   function findDirector(): void {
@@ -34,7 +40,7 @@ function cutOff(reports: Record<string, unknown>, digest: string | null = 'own')
     control.replace({ rules: [], denied: [], digest: 'own' });
     rules.confirm();
   }
-  return { clock, control, follower, rules, counts, hooks, findDirector };
+  return { clock, control, follower, rules, counts, hooks, inputs, findDirector };
 }
 
 describe('a worker without a director', () => {
@@ -139,10 +145,37 @@ describe('a worker without a director', () => {
     expect(control.expired).to.equal('too old');
   });
 
+  it('asks one failed peer per round, and names its cluster', async () => {
+    const { clock, hooks, inputs } = cutOff({ a: SAME, b: SAME, failed1: undefined, failed2: undefined });
+    const areFailed: boolean[] = [];
+    hooks.onQuestion = (peer) => void areFailed.push(peer.startsWith('failed'));
+    await clock.advance(6_500);
+    expect(areFailed).to.deep.equal([false, false, true, false, false, true]);
+    expect(inputs[0]).to.deep.equal({ cluster: 'own' });
+  });
+
+  for (const [clusters, asker, answers] of [
+    [['own'], 'own', true],
+    [['former', 'own'], 'former', true],
+    [['own'], 'other', false],
+    [['own'], undefined, true],
+    [[undefined], 'other', true],
+  ] as const) {
+    it(`that has been in ${JSON.stringify(clusters)} ${answers ? 'answers' : 'rejects'} a peer of the cluster ${asker}`, () => {
+      const { rules, hooks } = cutOff({});
+      for (const cluster of clusters) {
+        hooks.cluster = cluster;
+        rules.confirm();
+      }
+      if (answers) expect(rules.reportFor(asker).digest).to.equal('own');
+      else expect(() => rules.reportFor(asker)).to.throw(/another cluster/);
+    });
+  }
+
   it('reports the age of its rules, which a working watch limits', () => {
     const { rules, follower } = cutOff({});
-    expect(rules.report).to.deep.equal({ digest: 'own', ageMs: 60_000 });
+    expect(rules.reportFor(undefined)).to.deep.equal({ digest: 'own', ageMs: 60_000 });
     follower.isFollowing = true;
-    expect(rules.report.ageMs).to.equal(10_000);
+    expect(rules.reportFor(undefined).ageMs).to.equal(10_000);
   });
 });

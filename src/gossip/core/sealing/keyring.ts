@@ -20,7 +20,8 @@ export interface ClusterKey {
  * datagrams.
  */
 export class Keyring {
-  private readonly clusterId: string;
+  /** @internal */
+  clusterId: string;
   private entries: { readonly key: Uint8Array; readonly bound: ClusterKey }[];
 
   /** @throws FlotillaError `OPTION_INVALID` without a key, or with one that is not 32 bytes long */
