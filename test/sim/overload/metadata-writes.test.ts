@@ -13,10 +13,10 @@ async function overloadStore(options: Options) {
   const client = cluster.client();
   await cluster.run(client.metadata.put('key', ''));
   for (const director of directors)
-    Object.assign(Reflect.get(cluster.diskOf(director), 'options'), { latencyMs: () => 60 });
+    Object.assign(Reflect.get(cluster.diskOf(director), 'options'), { latencyMs: () => 70 });
   await cluster.run(client.metadata.put('key', ''));
   const errors: RpcError[] = [];
-  for (let step = 0; step < 40; step += 1) {
+  for (let step = 0; step < 80; step += 1) {
     client.metadata
       .put('key', new Uint8Array(8_000), { timeoutMs: 100 })
       .catch((error: RpcError) => errors.push(error));
