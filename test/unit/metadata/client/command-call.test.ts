@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { Prng, RpcError } from '../../../../src/base/index.js';
 import type { MetadataBackend } from '../../../../src/metadata/backend.js';
 import { Histories } from '../../../../src/metadata/client/history.js';
-import { type CommandHost, runCommand } from '../../../../src/metadata/client/requests/command-call.js';
+import { CommandCall, type CommandHost, runCommand } from '../../../../src/metadata/client/requests/command-call.js';
 import type { KvAnswer } from '../../../../src/metadata/protocol/reply.js';
 import { encodeReply } from '../../../../src/metadata/protocol/reply-encoder.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
@@ -44,6 +44,17 @@ describe('metadata/client: the answer to a command', () => {
     const error = await answeredWith(reply({ type: 'error', reason: 'KV_COMPACTED', message: 'gone' }));
     expect(error).to.be.instanceOf(RpcError);
     expect(error).to.include({ reason: 'KV_COMPACTED', message: 'gone' });
+  });
+
+  it('tells the history its revision, also in a list of replies', () => {
+    const host = { clock: new SimulatedClock(), histories: new Histories() } as Partial<CommandHost> as CommandHost;
+    const command = { type: 'put', key: 'k', value: new Uint8Array(0), lease: 0, returnPrevious: false } as const;
+    const request = { command, retry: 'idempotent', priority: 'normal', timeoutMs: 1_000 } as const;
+    const bytes = reply({ type: 'put', previous: undefined });
+    const ignore = (): void => undefined;
+    const call = new CommandCall(host, { consistency: undefined, signal: undefined, ...request }, ignore, ignore);
+    call.resolveFrom(bytes, 0, bytes.length);
+    expect(host.histories.current.hasSeen(9)).to.equal(true);
   });
 
   for (const [fact, bytes, reason] of [
