@@ -159,7 +159,7 @@ export class Directors {
    *
    * @param failures how many attempts in a row have failed; each gives directors more time to answer
    * @param signal aborts the search
-   * @throws RpcError that of the director that was probed first, when a later search fails
+   * @throws RpcError the rejection of a director, or else the error of the first probe, when a later search fails
    */
   async find(failures: number, signal: AbortSignal): Promise<SocketAddress> {
     const { channels, withoutLeader, deps } = this;
@@ -293,6 +293,7 @@ export class Directors {
   private successorAfter({ startedMs, answering }: ProbeRace): KnownDirector | undefined {
     // A director that is still waiting for its peers belongs to no cluster.
     if (answering.some((address) => this.add(address).cluster !== '')) return undefined;
+    if ([...this.all()].some((each) => this.cluster.isOwnAndAlive(each, startedMs))) return undefined;
     const configured = [...this.seeds.map(formatAddress), ...[...this.resolved.values()].flat()];
     return configured.flatMap((name) => this.named(name) ?? []).find((each) => this.cluster.isForeign(each, startedMs));
   }
@@ -301,12 +302,7 @@ export class Directors {
     const fields = { director: successor.name, cluster: successor.cluster, formerCluster: this.cluster.id };
     this.deps.logger.warn(fields, NEW_HISTORY_WARNING);
     this.cluster.id = successor.cluster;
-    const former = [...this.all()];
-    const abandons = former.flatMap(({ calls, watches }) => [
-      ...[...calls].map((call) => (why: string) => call.abandon(why)),
-      ...watches,
-    ]);
-    for (const director of former) {
+    for (const director of this.all()) {
       director.isLost = director !== successor;
       director.isSuspected = false;
     }
@@ -314,8 +310,8 @@ export class Directors {
     this.route.reset();
     this.channels.reconnect('director');
     successor.channel.connect();
+    successor.abandon('it belongs to another cluster');
     this.newHistory.emit();
-    for (const abandon of abandons) abandon('the node has moved to another cluster');
     this.learned = [];
     this.suggest([]);
     this.deps.onFound?.(successor.address);

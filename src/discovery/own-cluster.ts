@@ -34,6 +34,12 @@ export class OwnCluster implements ClusterCheck {
     return isAccepted;
   }
 
+  /** Whether `director` belongs to this cluster and has sent anything since `sinceMs`, even if it is too slow to answer. */
+  isOwnAndAlive(director: KnownDirector, sinceMs: number): boolean {
+    if (director.cluster !== this.id) return false;
+    return director.clusterNamedMs >= sinceMs || (director.isConnected && director.channel.heardMs > sinceMs);
+  }
+
   /** Whether `director` has answered for another cluster since `sinceMs`. */
   isForeign({ cluster, clusterNamedMs }: KnownDirector, sinceMs: number): boolean {
     return clusterNamedMs >= sinceMs && cluster !== '' && cluster !== this.id;

@@ -62,7 +62,7 @@ export class ProbeRace {
   private readonly awaitsElection: boolean;
   private isAskingOthers = false;
   private readonly leaderless: SocketAddress[] = [];
-  /** Why the first probe failed. */
+  /** Why a director has rejected a probe, or else why the first probe failed. */
   private error: RpcError | undefined;
   /** A rejected certificate at another address, which may be the real cause. */
   private rejection: RpcError | undefined;
@@ -107,10 +107,12 @@ export class ProbeRace {
     const timer = this.options.isSequential ? undefined : this.after(this.attemptDelayMs, askNext);
     const failed = (error: RpcError): void => {
       timer?.cancel();
-      if (address === this.first) this.error = error;
+      const isAnswer = REJECTIONS.includes(error.reason);
+      if (isAnswer) this.error = error;
+      else if (address === this.first) this.error ??= error;
       else if (error.reason === 'UNAUTHENTICATED') this.rejection ??= error;
       if (error.reason === 'UNAUTHENTICATED') this.options.onRejection?.();
-      if (REJECTIONS.includes(error.reason)) this.answering.push(address);
+      if (isAnswer) this.answering.push(address);
       if (error.reason === 'NO_LEADER') this.onLeaderless(address);
       else this.options.withoutLeader.delete(formatAddress(address));
       askNext();

@@ -90,6 +90,18 @@ describe('a node that reaches a director of another cluster', () => {
     expect(moves()).to.equal(2);
   });
 
+  it('stays while the directors of its own are connected, but too slow to answer', async () => {
+    const { cluster, directors, replace, moves } = await start('slow');
+    for (const director of directors) {
+      const { registry } = (director as unknown as { implementations: { registry: { handlers: object } } })
+        .implementations;
+      Object.assign(registry.handlers, { ready: () => new Promise(() => undefined) });
+    }
+    await replace(1);
+    await cluster.clock.advance(20_000);
+    expect(moves()).to.equal(0);
+  });
+
   it('leaves a director that enters another cluster after the connection was made', async () => {
     const { cluster, directors, client, moves } = await start('late');
     cluster.kill(directors[2]!);

@@ -93,6 +93,11 @@ describe('the search for a director', () => {
     expect(await reach({ 'a:1': 'noLeader', 'b:1': 'silent', 'c:1': 'silent' })).to.match(/^a:1 after 12\d0 ms$/);
   });
 
+  it('reports the rejection of a director instead of the silence of another', async () => {
+    const answers = { 'a:1': 'silent', 'b:1': 'silent', 'c:1': 'noLeader' } as const;
+    expect(await reach(answers, 5, answers, true)).to.match(/^NO_LEADER after/);
+  });
+
   it('asks others for the directors when it has lost all that it knows', async () => {
     const answers = { 'a:1': 'silent', 'b:1': 'silent', 'c:1': 'ready' } as const;
     expect(await reach(answers, 5, { 'a:1': 'silent' }, true)).to.equal('c:1 after 200 ms');
