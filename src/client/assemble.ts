@@ -190,7 +190,8 @@ function workerSet(
     router,
     ownId: options.ownId,
     isRegistryCurrent: () => watcher.isConnected,
-    open: ({ address, id }) => open({ address, role: 'worker', id }),
+    open: ({ address, id, instance }) =>
+      open({ address, role: 'worker', id, instance, cluster: watcher.directors.cluster }),
     outliers: new OutlierDetector(settings.outlier),
     clock,
     logger,

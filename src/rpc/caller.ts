@@ -225,13 +225,15 @@ export interface ChannelTarget {
   readonly role: NodeRole;
   /** The expected node id; `undefined` accepts any node of the role. */
   readonly id: NodeId | undefined;
-  /** Restricts a channel to the directors of one cluster. @internal */
+  /** Restricts a channel to the nodes of one cluster. @internal */
   readonly cluster?: ClusterCheck | undefined;
+  /** The worker process that the registry has named. It accepts the channel even from another cluster. @internal */
+  readonly instance?: string | undefined;
 }
 
 /** Decides whether a director belongs to the right cluster. @internal */
 export interface ClusterCheck {
-  /** The cluster that hellos name. A director of another one reads no call. */
+  /** The cluster that hellos name. A node of another one reads no call. */
   readonly id: string | undefined;
   /** Receives the cluster of the director at `address`, which is empty until it has one. False closes the connection. */
   accepts(address: SocketAddress, cluster: string): boolean;

@@ -542,6 +542,9 @@ export class Worker implements AsyncDisposable {
       interceptors,
       clientFor: (context) => this.nodeClient.within(context),
       bulkPort: () => this.self.bulkPort,
+      // The cluster admits a caller that has missed this worker's restart, and the instance one that is in another history.
+      isMisdirected: ({ cluster, instance }) =>
+        cluster !== undefined && cluster !== this.directors.clusterId && instance !== this.instance,
       compression: replyCompression(settings),
     });
   }

@@ -350,7 +350,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     this.probes.close();
     this.flow?.close();
     const hasHelloAck = this.ack !== undefined;
-    // A director reads no call from a node that has named another cluster.
+    // A server reads no call from a node that has named another cluster.
     const isUnread = reason.code === CLOSE_CODES.OTHER_CLUSTER && this.hasNamedCluster;
     this.calls.clear((call) => call.fail(lostCallError(reason, this.name, call.withdraw() && !isUnread, hasHelloAck)));
     this.owner.onClosed(this, reason);
@@ -504,9 +504,10 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     const { id, role } = this.options.identity;
     const { messageBytesMax } = this.options;
     const hello = { versions: PROTOCOL_VERSIONS, features: FEATURES, id, role, messageBytesMax, windowBytes };
+    const { instance } = this.options.target;
     const cluster = this.options.target.cluster?.id;
     this.hasNamedCluster = cluster !== undefined;
-    appendMessage(lane.out, encodeMessage(cluster === undefined ? hello : { ...hello, cluster }));
+    appendMessage(lane.out, encodeMessage(cluster === undefined ? hello : { ...hello, cluster, instance }));
     endFrame(lane.out, mark);
     lane.written(mark, false);
     // The first reading of this clock, to which the server relates the timestamps of calls.

@@ -256,6 +256,13 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
       this.connection.close(CLOSE_CODES.VERSION_UNSUPPORTED, outdatedNode(hello));
       return false;
     }
+    if (this.server.isMisdirected?.(hello) === true) {
+      this.connection.close(
+        CLOSE_CODES.OTHER_CLUSTER,
+        'the worker at this address is not in the cluster of the caller',
+      );
+      return false;
+    }
     this.hello = hello;
     if (this.isForeign) {
       this.nameCluster();
@@ -304,6 +311,7 @@ interface ConnectionServer extends CallServer {
   readonly announcedMethods: readonly string[];
   readonly bulkPort: () => number | undefined;
   readonly cluster: string | undefined;
+  readonly isMisdirected: ((hello: Hello) => boolean) | undefined;
   readonly stopper: CallStopper;
   /** @internal */
   readonly connectionCount: number;

@@ -4,6 +4,7 @@ import type { AccessPolicy } from '../access-policy.js';
 import type { ServerInterceptor } from '../interceptor.js';
 import type { BackgroundCompressor, CompressionPolicy } from '../messages/payload.js';
 import type { CallContext, Implementation } from '../service.js';
+import type { Hello } from '../wire/hello.js';
 
 export interface ServerLimits {
   /** Maximum number of in-flight calls on the server. Further calls are rejected with `OVERLOADED`. */
@@ -55,6 +56,8 @@ export interface ServerOptions {
   readonly clientFor?: ((context: CallContext) => CallContext['client']) | undefined;
   /** The port of the bulk endpoint, advertised to clients in the hello. */
   readonly bulkPort?: (() => number | undefined) | undefined;
+  /** Whether a hello is meant for a worker of another cluster, which has had this address. Default: never. @internal */
+  readonly isMisdirected?: ((hello: Hello) => boolean) | undefined;
   /** How replies are compressed, for clients that support it. A function chooses it for each method. */
   readonly compression: CompressionPolicy | ((method: string) => CompressionPolicy);
   /** Returns the counter of an application method's running handlers, for the watchdog thread. Default: none. */

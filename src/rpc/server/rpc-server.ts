@@ -40,6 +40,8 @@ export class CompleteRpcServer {
   /** @internal */
   readonly bulkPort: () => number | undefined;
   /** @internal */
+  readonly isMisdirected: ServerOptions['isMisdirected'];
+  /** @internal */
   readonly clientFor: NonNullable<ServerOptions['clientFor']>;
   /** @internal */
   readonly compressor: ServerOptions['compressor'];
@@ -147,6 +149,7 @@ export class CompleteRpcServer {
     for (const warning of services.flatMap(({ service }) => misspeltOptions(service))) this.logger.warn({}, warning);
     this.announcedMethods = namesThatFit(this.methods.names);
     this.bulkPort = options.bulkPort ?? (() => undefined);
+    this.isMisdirected = options.isMisdirected;
     this.compressor = options.compressor;
     this.requestMemory = options.requestMemory;
   }
