@@ -45,11 +45,12 @@ export class ByteWriter {
     }
     this.reserve(8);
     let rest = value;
-    // Divisions are much slower than the bit operations below, which work for 32 bits only.
-    while (rest >= 0x8000_0000) {
-      this.bytes[this.end] = (rest % 0x80) | 0x80;
-      this.end += 1;
-      rest = Math.floor(rest / 0x80);
+    // Bit operations are much faster than divisions, but see only the lowest 32 bits.
+    if (rest >= 0x8000_0000) {
+      const low = rest | 0;
+      for (let at = 0; at < 4; at += 1) this.bytes[this.end + at] = (low >>> (7 * at)) | 0x80;
+      this.end += 4;
+      rest = Math.floor(rest / 2 ** 28);
     }
     while (rest >= 0x80) {
       this.bytes[this.end] = (rest & 0x7f) | 0x80;

@@ -3,6 +3,16 @@ import fc from 'fast-check';
 import { ByteReader, ByteWriter } from '../../../../src/base/index.js';
 
 describe('ByteWriter', () => {
+  it('writes a whole number in its shortest form, up to the largest safe integer', () => {
+    const edges = Array.from({ length: 53 }, (_, bit) => [2 ** bit, 2 ** (bit + 1) - 1]).flat();
+    for (const value of [...edges, ...fc.sample(fc.maxSafeNat(), { seed: 1 })]) {
+      const writer = new ByteWriter(1);
+      writer.uint(value);
+      const reader = new ByteReader(writer.copyOut());
+      expect([reader.uint(), reader.isAtEnd]).to.deep.equal([value, true]);
+    }
+  });
+
   it('writes a string as its length and its UTF-8 bytes, for any content and length', () => {
     const ascii = fc.string({ maxLength: 300 });
     const any = fc.string({ unit: 'grapheme', maxLength: 140 });
