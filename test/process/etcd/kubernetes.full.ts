@@ -156,9 +156,9 @@ describe('kube-apiserver', () => {
     await api.start([...migration.targets.values()]);
     const imported = await api.succeed<List>('GET', MAPS);
     expect(imported.items).to.deep.equal(latest.items);
-    expect(Number(imported.metadata.resourceVersion)).to.be.at.least(Number(latest.metadata.resourceVersion));
+    expect(Number(imported.metadata.resourceVersion)).to.be.above(Number(latest.metadata.resourceVersion));
     const past = `${MAPS}?resourceVersionMatch=Exact&resourceVersion=${earlier.metadata.resourceVersion}`;
-    expect((await api.succeed<List>('GET', past)).items).to.deep.equal(earlier.items);
+    expect(await api.succeed('GET', past, undefined, [410])).to.include({ reason: 'Expired' });
 
     // The update names the resource version from etcd. It succeeds once, and is a conflict from then on.
     const events = await api.watch(imported.metadata.resourceVersion);
