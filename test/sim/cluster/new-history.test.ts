@@ -169,6 +169,19 @@ describe('at a new history', () => {
       expect(events).to.have.members(['d1 left', 'w2 left', 'gone left', 'd1 joined', 'w2 joined']);
     });
 
+    it('ends the suspicion of a partition among the former members', async () => {
+      const { cluster, workers, membership, restore, advance } = await startGossip();
+      const events: string[] = [];
+      membership.on('partitionHealed', ({ type }) => events.push(type));
+      for (const worker of workers.slice(1)) cluster.kill(worker);
+      cluster.network.cut(workers[0]!.address, directorAddress(1));
+      await cluster.until(() => membership.isPartitionSuspected);
+      await restore();
+      cluster.network.heal(workers[0]!.address, directorAddress(1));
+      await advance(30_000);
+      expect([membership.isPartitionSuspected, events]).to.deep.equal([false, ['partitionHealed']]);
+    });
+
     it('keeps its members when only the keys rotate', async () => {
       const { operator, membership, run, advance } = await startGossip();
       const [before, events] = [membership.keyring.keys(), [] as string[]];

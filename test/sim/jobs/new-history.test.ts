@@ -1,10 +1,12 @@
 import { expect } from 'chai';
-import { Prng } from '../../../src/base/index.js';
+import { Prng, pause, silentLogger } from '../../../src/base/index.js';
 import { recoverStorage } from '../../../src/director/bootstrap/recovery.js';
 import type { DirectorStorage } from '../../../src/director/storage.js';
+import { createGateway } from '../../../src/http/gateway.js';
 import { type Director, readiness } from '../../../src/index.js';
+import { WorkerRequests } from '../../../src/jobs/broker/worker-requests.js';
 import { rejects } from '../../support/rejects.js';
-import { jobCluster, outcomesOf } from './job-cluster.js';
+import { jobCluster, outcomesOf, Work } from './job-cluster.js';
 
 /** A director with a disk, a worker, and the means to replace the director while everything else keeps running. */
 async function start() {
@@ -70,14 +72,24 @@ describe('jobs at a new history', () => {
   });
 
   it('run at most once if they are not idempotent, also when the original cluster returns', async () => {
-    const { work, run, advance, backup, restore, returnToOriginal, started, ids } = await start();
+    const { cluster, work, run, advance, backup, restore, returnToOriginal, started, ids } = await start();
     const empty = await backup();
     const job = await run(work.once({ ms: 1e6 }, { id: 'once' }));
     await started(1);
     await restore(empty);
     await advance(20_000);
-    await returnToOriginal();
-    await advance(20_000);
+    // The worker's polls overtake its report.
+    const { report } = WorkerRequests.prototype;
+    WorkerRequests.prototype.report = async function (...request) {
+      await pause(cluster.clock, 1_000);
+      return await report.apply(this, request);
+    };
+    try {
+      await returnToOriginal();
+      await advance(20_000);
+    } finally {
+      WorkerRequests.prototype.report = report;
+    }
     await rejects(run(job.result()), /restored or replaced during the attempt/);
     expect(ids()).to.equal('once');
   });
@@ -100,6 +112,21 @@ describe('jobs at a new history', () => {
     expect(await run((await run(work.safe({}, { id: 'a' }))).result())).to.equal('1');
     expect(await run(outcomesOf([job]))).to.deep.equal(['JOB_UNKNOWN']);
     expect(runs[0]!.context.signal.reason.reason).to.equal('JOB_CLAIM_LOST');
+  });
+
+  it('that it lacks are not found by a gateway, which submits new ones', async () => {
+    const { client, run, backup, restore } = await start();
+    const gateway = createGateway(client, { services: [Work], jobs: ['work.safe'], logger: silentLogger });
+    const fetch = (path: string, init?: RequestInit) => run(gateway(new Request(`http://localhost${path}`, init)));
+    async function submit(): Promise<string> {
+      const headers = { prefer: 'respond-async', 'content-type': 'application/json' };
+      const response = await fetch('/work/safe', { method: 'POST', headers, body: '{}' });
+      return ((await response.json()) as { readonly path: string }).path;
+    }
+    const empty = await backup();
+    const former = await submit();
+    await restore(empty);
+    expect([(await fetch(former)).status, (await fetch(await submit())).status]).to.deep.equal([404, 200]);
   });
 
   it('that had ended since the backup run again, or are interrupted', async () => {
