@@ -140,6 +140,12 @@ export async function surveyCluster(directors: DirectorClient, timeoutMs: number
   return { survey, wallMs, members, queried, reports: await directors.reports(queried, { timeoutMs: REPORTS_MS }) };
 }
 
+/** For commands that take the first answer. @throws RpcError `CLUSTER_MISMATCH`, and as `askDirectors` */
+export async function checkOneCluster(directors: DirectorClient, flags: ConnectFlags): Promise<void> {
+  if (flags.connect.length === 1) return;
+  directorFor(await askDirectors(directors, GRACE_MS.any, answerTimeoutMs(flags)), undefined);
+}
+
 /** Runs `use` with a `ClusterAdmin` for any director that answers, if possible not `avoided`. */
 export async function withAdmin<T>(
   flags: ConnectFlags,

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { type ClusterMember, noDirectorAnswered } from '../../admin/index.js';
-import { withDirectors } from '../connect-client.js';
+import { checkOneCluster, withDirectors } from '../connect-client.js';
 import { EXIT_OK, type Finish } from '../failure.js';
 import { addConnect, type ConnectFlags } from '../input/shared-options.js';
 import { formatTable, type TableColumn } from '../output/format.js';
@@ -15,6 +15,7 @@ export function addMembers(program: Command, finish: Finish): void {
 
 async function runMembers(flags: ConnectFlags): Promise<number> {
   const members = await withDirectors(flags, async (directors, timeoutMs) => {
+    await checkOneCluster(directors, flags);
     try {
       return await directors.members({ timeoutMs });
     } catch (error) {

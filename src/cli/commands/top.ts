@@ -11,7 +11,7 @@ import {
 } from '../../admin/index.js';
 import { formatDuration } from '../../base/index.js';
 import { type NodeStats, userCalls } from '../../node/index.js';
-import { withDirectors } from '../connect-client.js';
+import { checkOneCluster, withDirectors } from '../connect-client.js';
 import { EXIT_OK, errorLine, type Finish } from '../failure.js';
 import { duration } from '../input/flags.js';
 import { addConnect, type ConnectFlags } from '../input/shared-options.js';
@@ -44,6 +44,7 @@ export function addTop(program: Command, finish: Finish): void {
 
 async function runTop(flags: TopFlags): Promise<number> {
   return await withDirectors(flags, async (directors, timeoutMs) => {
+    await checkOneCluster(directors, flags);
     const stop = new StopRequest();
     try {
       return await watch(directors, flags, timeoutMs, stop.signal);

@@ -1,6 +1,8 @@
 import { expect } from 'chai';
 import { askDirectors, directorFor, formatVerdict, problemsOf } from '../../../src/admin/index.js';
-import { type FlotillaError, formatAddress, Prng } from '../../../src/base/index.js';
+import { type FlotillaError, formatAddress, Prng, type RpcError, silentLogger } from '../../../src/base/index.js';
+import { checkOneCluster } from '../../../src/cli/connect-client.js';
+import type { ConnectFlags } from '../../../src/cli/input/shared-options.js';
 import { assembleDirectors, commonParts } from '../../../src/client/assemble.js';
 import { checkOptions as checkClient } from '../../../src/client/options.js';
 import { recoverStorage } from '../../../src/director/bootstrap/recovery.js';
@@ -83,7 +85,7 @@ class Site extends SimulatedCluster {
     const checked = checkClient({ tls: NO_TLS, directors: numbers.map(at) });
     const client = assembleDirectors(commonParts(checked, this.runtime('client', 'operator')));
     const survey = await this.run(askDirectors(client, 1_500, 5_000));
-    return { survey, verdict: formatVerdict(problemsOf(survey, [], this.clock.wallMs()), survey) };
+    return { client, survey, verdict: formatVerdict(problemsOf(survey, [], this.clock.wallMs()), survey) };
   }
 }
 
@@ -101,9 +103,12 @@ async function grownWithoutFounder(storage = emptyDisk()): Promise<Site> {
 describe('the first director of a grown cluster, started without its data', () => {
   it('fails before it serves anything, and can be replaced as the error advises', async () => {
     const site = await grownWithoutFounder();
+    const errors: unknown[] = [];
+    site.logger = { ...silentLogger, error: (_fields, message) => errors.push(message), child: () => site.logger };
     const error = await site.run(site.start(1, emptyDisk()).catch((thrown: FlotillaError) => thrown));
     expect(error).to.include({ code: 'MEMBER_DATA_LOST' });
     expect(String(error)).to.include(`--join ${at(2)},${at(3)}`);
+    expect(errors).to.deep.equal(['the director is stopping']);
     expect(site.running.get(1)?.status()).to.deep.include({ groups: [] });
     await site.run(site.operator.admin(at(2)).removeDirector('d1'));
     await site.grow(2, 1);
@@ -146,6 +151,17 @@ describe('the first director of a grown cluster, started without its data', () =
     void site.start(1, inMemory()).catch(() => undefined);
     await site.until(() => site.failures.length > 0);
     expect(site.failures).to.deep.equal(['d1 MEMBER_DATA_LOST']);
+  });
+
+  it('fails, as do the other founders, if one of them still has its data', async () => {
+    const site = new Site('wiped majority');
+    const peers = { d1: at(1), d2: at(2), d3: at(3) };
+    const start = (numbers: number[]) =>
+      Promise.allSettled(numbers.map((each) => site.start(each, emptyDisk(), { peers })));
+    await site.run(start([1, 2, 3]));
+    await site.stop(1, 2);
+    const codes = (await site.run(start([1, 2]))).map((each) => each.status === 'rejected' && each.reason.code);
+    expect(codes).to.deep.equal(['MEMBER_DATA_LOST', 'MEMBER_DATA_LOST']);
   });
 
   it('stops, as do the other founders, if all of them have lost their data', async () => {
@@ -193,11 +209,15 @@ describe('addresses that lead to two clusters', () => {
     await site.run(site.start(1, restoredDisk()));
     await site.stop(3);
     await site.clock.advance(5_000);
-    const { survey, verdict } = await site.survey(1, 2, 3);
+    const { client, survey, verdict } = await site.survey(1, 2, 3);
     expect(verdict).to.match(
       /^DOWN: another cluster answers at 127.0.0.1:7401 .* stop the directors at 127.0.0.1:7402 /,
     );
     expect(() => directorFor(survey, undefined)).to.throw('leads to several clusters');
+    const checked = checkOneCluster(client, { connect: [1, 2, 3].map(at) } as unknown as ConnectFlags);
+    expect(await site.run(checked.catch(({ reason }: RpcError) => reason))).to.equal('CLUSTER_MISMATCH');
+    expect(await site.run(client.members({}, at(2)))).to.have.length(3);
+    expect(await site.run(client.members({}, at(1)))).to.have.length(1);
   });
 
   it('are told apart although their directors have the same id', async () => {
