@@ -432,6 +432,7 @@ export class Director implements AsyncDisposable {
   /** Closes the director after a failure, because it can no longer acknowledge writes. */
   private end(error: FlotillaError): void {
     const { logger } = this.deps.runtime;
+    if (error.message === this.failure?.message) return;
     logger.error({ code: error.code, error: error.message }, 'the director is stopping');
     this.failure ??= error;
     const closed = this.close().catch((thrown: unknown) =>
@@ -474,8 +475,8 @@ const WAIT_OPTIONS = new OptionReader('OPTION_INVALID', { timeoutMs: OPTION.dura
 const LINGER_MS = 100;
 /** Approximately the longest backoff of workers that are reconnecting to a director. */
 const RECONNECT_MS = 8_000;
-/** Directors dial a missing member more often than this. */
-const REDIAL_MS = 2_500;
+/** Directors dial a missing member about once a second, and less often when they are short of CPU. */
+const REDIAL_MS = 3_000;
 /** The number of election timeouts for which a starting director waits for a leader. */
 const SETTLE_ELECTIONS = 20;
 /** A healthy disk completes all pending writes in less time. */

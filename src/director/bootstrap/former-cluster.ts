@@ -1,5 +1,5 @@
 import { ClusterService, type ClusterStatus } from '../../admin/index.js';
-import { FlotillaError } from '../../base/index.js';
+import { FlotillaError, formatAddress, validAddresses } from '../../base/index.js';
 import { type ChannelPool, methodRef } from '../../rpc/index.js';
 import { askDirector, type DirectorTarget } from '../members/director-search.js';
 import type { NodeRecord, NodeRecordStore } from '../node-record.js';
@@ -12,8 +12,10 @@ import type { NodeRecord, NodeRecordStore } from '../node-record.js';
  */
 export async function checkForeignCaller(memory: NodeRecordStore, channels: ChannelPool, caller: DirectorTarget) {
   if (memory.record.bootstrapAddress === undefined) return;
-  const status = await askDirector(channels, caller, methodRef(ClusterService, 'status'), {}).catch(() => undefined);
-  const formerPeers = status === undefined ? undefined : formerPeersIn(status as ClusterStatus, memory.record);
+  // Without a usable answer, the caller's next attempt leads to another check.
+  const formerPeers = await askDirector(channels, caller, methodRef(ClusterService, 'status'), {})
+    .then((status) => formerPeersIn(status as ClusterStatus, memory.record))
+    .catch(() => undefined);
   if (formerPeers !== undefined) await memory.write({ formerPeers });
   assertNoFormerCluster(memory.record);
 }
@@ -26,7 +28,8 @@ export function formerPeersIn(caller: ClusterStatus, record: NodeRecord): string
   const started = members.filter(({ id, role }) => role !== 'learner' || id <= own.size);
   const lost = started.filter(({ node, address }) => own.has(node) && own.get(node) === address);
   if (lost.length < own.size || own.has(caller.id)) return undefined;
-  return members.flatMap(({ node, address }) => (own.has(node) ? [] : (address ?? [])));
+  const others = members.flatMap(({ node, address }) => (own.has(node) ? [] : (address ?? [])));
+  return validAddresses(others).map(formatAddress);
 }
 
 /** @throws FlotillaError `MEMBER_DATA_LOST` */

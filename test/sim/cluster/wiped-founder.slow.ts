@@ -104,7 +104,7 @@ describe('the first director of a grown cluster, started without its data', () =
   it('fails before it serves anything, and can be replaced as the error advises', async () => {
     const site = await grownWithoutFounder();
     const errors: unknown[] = [];
-    site.logger = { ...silentLogger, error: (_fields, message) => errors.push(message), child: () => site.logger };
+    site.logger = { ...silentLogger, error: (_fields, message) => errors.push(message) };
     const error = await site.run(site.start(1, emptyDisk()).catch((thrown: FlotillaError) => thrown));
     expect(error).to.include({ code: 'MEMBER_DATA_LOST' });
     expect(String(error)).to.include(`--join ${at(2)},${at(3)}`);

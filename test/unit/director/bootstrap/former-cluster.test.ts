@@ -1,7 +1,8 @@
 import { expect } from 'chai';
-import { formerPeersIn } from '../../../../src/director/bootstrap/former-cluster.js';
-import type { NodeRecord } from '../../../../src/director/node-record.js';
+import { checkForeignCaller, formerPeersIn } from '../../../../src/director/bootstrap/former-cluster.js';
+import type { NodeRecord, NodeRecordStore } from '../../../../src/director/node-record.js';
 import type { ClusterStatus } from '../../../../src/entries/admin.js';
+import type { ChannelPool } from '../../../../src/rpc/index.js';
 
 /** The status of `caller`. A member is written as `ID NODE ROLE ADDRESS`. */
 function statusOf(caller: string, members: readonly string[]): ClusterStatus {
@@ -20,6 +21,7 @@ describe('a founder that is dialed by a director of another cluster', () => {
   const alone = { d1: 'a:1' };
   const cases: readonly [string, Record<string, string>, string[], string[] | undefined][] = [
     ['is a voter there', alone, [d1, d2, d3], ['b:1', 'c:1']],
+    ['is a voter there, next to a malformed address', alone, [d1, '2 d2 voter b', d3], ['c:1']],
     ['was demoted there', alone, ['1 d1 learner a:1', d2, d3], ['b:1', 'c:1']],
     ['is a voter that joined later', alone, ['7 d1 voter a:1', d2, d3], ['b:1', 'c:1']],
     ['is a member there, as are all its peers', { d1: 'a:1', d2: 'b:1' }, [d1, d2, d3], ['c:1']],
@@ -35,4 +37,11 @@ describe('a founder that is dialed by a director of another cluster', () => {
       expect(formerPeersIn(statusOf('d3', members), recordOf(addresses))).to.deep.equal(expected);
     });
   }
+
+  it('keeps running if the status of the caller is malformed', async () => {
+    const memory = { record: recordOf(alone) } as NodeRecordStore;
+    const channels = { ask: async () => ({ id: 'd2' }) } as unknown as ChannelPool;
+    const caller = { id: undefined, address: { host: 'b', port: 1 } };
+    expect(await checkForeignCaller(memory, channels, caller)).to.equal(undefined);
+  });
 });
