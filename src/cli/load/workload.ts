@@ -1,7 +1,7 @@
 /** What one call of the load generator does: call a method, use the key-value store, or run an iteration of a script. */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { nearest, RpcError } from '../../base/index.js';
+import { type Clock, nearest, RpcError, waitAtMost } from '../../base/index.js';
 import type { ClusterClient } from '../../client/index.js';
 import { advertisedDefinition } from '../../registry/index.js';
 import {
@@ -12,6 +12,7 @@ import {
   type MethodRef,
   withMessages,
 } from '../../rpc/index.js';
+import { systemClock } from '../../system/index.js';
 import { findMethod } from '../connect-client.js';
 import { UsageError } from '../failure.js';
 import type { LoadFlags } from './load-flags.js';
@@ -106,16 +107,24 @@ async function metadataWorkload(method: string, { client, flags }: WorkloadParts
   const nextKey = inTurn(keys);
   // The short timeout of a sweep must not keep an overloaded store from deleting the keys.
   const options = { timeoutMs: Math.max(flags.timeout, SETUP_TIMEOUT_MS) };
-  await Promise.all(keys.map((key) => metadata.put(key, value, options)));
+  await whileConnected(client, Promise.all(keys.map((key) => metadata.put(key, value, options))), systemClock);
   return {
     call: method === 'kv.put' ? () => metadata.put(nextKey(), value) : () => metadata.get(nextKey()),
     kind: 'unary',
     cleanUp: () =>
-      metadata.delete({ prefix }, client.registry.connected ? options : { timeoutMs: ELECTION_MS }).catch((thrown) => {
+      whileConnected(client, metadata.delete({ prefix }, options), systemClock).catch((thrown) => {
         const error = RpcError.from(thrown);
         throw error.copy({}, `the keys may be left; run \`flotilla kv del --prefix ${prefix}\`: ${error.message}`);
       }),
   };
+}
+
+/** Waits for `work`, unless the client is without a director for longer than an election takes. */
+export async function whileConnected(client: ClusterClient, work: Promise<unknown>, clock: Clock): Promise<void> {
+  for (let lostMs = 0; lostMs < ELECTION_MS; lostMs = client.registry.connected ? 0 : lostMs + CHECK_MS) {
+    if (await waitAtMost(clock, CHECK_MS, work)) return;
+  }
+  throw RpcError.of('NOT_CONNECTED', 'no director answers, or none has a leader; see `flotilla status`');
 }
 
 function measure({ client, flags, period }: WorkloadParts): MeasuredClient {
@@ -173,8 +182,8 @@ function payloadFor(method: string, sizeBytes: number): unknown {
 const METADATA_METHODS: readonly string[] = ['kv.put', 'kv.get'];
 const WORDS = 'the quick brown fox jumps over the lazy dog ';
 const SETUP_TIMEOUT_MS = 30_000;
-/** A client without a director waits only for an election that may be running. */
-const ELECTION_MS = 3_000;
+const ELECTION_MS = 5_000;
+const CHECK_MS = 250;
 const CONNECT_WAIT_MS = 2_000;
 const KEYS = 1_000;
 const NAMES_MAX = 30;
