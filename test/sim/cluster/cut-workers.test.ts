@@ -19,7 +19,8 @@ describe('a registered worker whose path to one client is cut', () => {
   it('is not connected and gets no calls from that client, until the path is healed', async () => {
     const { cluster, work, w1, path } = await start();
     cluster.network.cut(...path);
-    for (let step = 0; step < 100 && w1().connection === 'ready'; step++) {
+    // The client gives up the connection after `rpc.silenceMs`.
+    for (const endMs = cluster.clock.nowMs() + 7_000; cluster.clock.nowMs() < endMs; ) {
       await cluster.run(Promise.all([work.read(), work.read()]));
       await cluster.clock.advance(500);
     }

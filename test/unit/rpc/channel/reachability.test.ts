@@ -58,6 +58,16 @@ describe('a channel that resumes a session', () => {
     expect(channel.counters).to.include({ connects: 0, resumed: 0 });
   });
 
+  it('sends no call on the connection that replaces a silent one, until the peer has answered', async () => {
+    const { clock, channel, run, cut } = await withTicket();
+    await run(channel.ready(1_000));
+    await clock.advance(100);
+    cut();
+    channel.onSilence(clock.nowMs());
+    await clock.advance(1_000);
+    expect([channel.counters.earlyData, channel.state, channel.isSending]).to.deep.equal([2, 'connecting', false]);
+  });
+
   it('sends no call on the attempts that follow a failed one, until the peer has answered', async () => {
     const { clock, channel, store, run, cut, heal } = await withTicket();
     cut();
