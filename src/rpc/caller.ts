@@ -231,7 +231,7 @@ export interface ChannelTarget {
   readonly instance?: string | undefined;
 }
 
-/** Decides whether a director belongs to the right cluster. @internal */
+/** Decides whether a director belongs to the right cluster. */
 export interface ClusterCheck {
   /** The cluster that hellos name. A node of another one reads no call. */
   readonly id: string | undefined;

@@ -26,7 +26,7 @@ export interface ChannelOptions {
    * priority.
    */
   readonly bulkEndpoint?: StreamEndpoint | undefined;
-  readonly target: ConnectTarget & Pick<ChannelTarget, 'cluster' | 'instance'>;
+  readonly target: ConnectTarget & Omit<ChannelTarget, keyof ConnectTarget>;
   /** Returns all IP addresses of a name, which the channel then tries. Without it, the endpoint gets the host as it is. */
   readonly resolve?: ((name: string) => Promise<readonly string[]>) | undefined;
   readonly identity: { readonly id: NodeId; readonly role: NodeRole };
