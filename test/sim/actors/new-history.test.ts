@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { ActorStore } from '../../../src/actors/index.js';
 import { deferred, Prng, RpcError } from '../../../src/base/index.js';
-import { Metadata } from '../../../src/metadata/index.js';
+import { Metadata, MetadataLease } from '../../../src/metadata/index.js';
 import { replace } from '../mutation.js';
 import { Database } from './journal.js';
 import { Scripted, ScriptedCluster, type ScriptedOptions } from './scripted.js';
@@ -74,7 +74,9 @@ describe('actors in a new history', () => {
     });
     const failed = call.catch(({ reason }: RpcError) => reason);
     await cluster.pass(100);
-    await cluster.restore(backup);
+    // Otherwise the revocation of the lease deletes the restored claim before the save arrives.
+    const restore = replace(MetadataLease.prototype, 'revoke', () => cluster.sleep(500));
+    await cluster.restore(backup).finally(restore);
     expect(await cluster.run(Promise.all([failed, saved.promise]))).to.deep.equal(['ACTOR_LOST', 'ACTOR_LOST']);
     expect(await cluster.states()).to.deep.equal(['backed up']);
   });
@@ -143,7 +145,9 @@ describe('actors in a new history', () => {
     granting.resolve();
     await cluster.pass(500);
     expect(
-      cluster.warningsWith('cannot serve actors').filter((fields) => /revision/.test(JSON.stringify(fields))),
+      cluster
+        .warningsWith('cannot serve actors')
+        .filter((fields) => /read the state again/.test(JSON.stringify(fields))),
     ).to.deep.equal([]);
     expect(new Set((await cluster.owners('scripted')).values()).size).to.equal(2);
   });
