@@ -1,13 +1,18 @@
 import { linkSignals, type NodeId, RpcError, type SocketAddress, sameAddress } from '../base/index.js';
-import type { CallOptions, ChannelPool, MethodRef } from '../rpc/index.js';
+import type { CallOptions, ChannelPool, Implementation, MethodRef, UntypedHandler } from '../rpc/index.js';
 
 export interface DirectorCallsDependencies {
   readonly channels: ChannelPool;
+  readonly clusterId: string;
   /** Returns the address of a director, or `undefined` when it is not known. */
   readonly addressOf: (node: NodeId) => SocketAddress | undefined;
 }
 
-/** Calls other directors by their ids, at the addresses that are current when a call starts. */
+/**
+ * Calls other directors by their ids, at the addresses that are current when a call starts. A director of another cluster may have
+ * the same id and address, so each call names its cluster. The connection cannot, because a director that has lost its data learns
+ * of that from its former cluster's calls.
+ */
 export class DirectorCalls {
   private readonly deps: DirectorCallsDependencies;
   private readonly running = new Set<RunningCall>();
@@ -25,7 +30,7 @@ export class DirectorCalls {
     this.running.add(call);
     try {
       return await this.deps.channels.use({ address, role: 'director', id: to }, (channel) =>
-        channel.unary(method, request, { ...options, signal }),
+        channel.unary(method, request, { ...options, signal, headers: { [CLUSTER_HEADER]: this.deps.clusterId } }),
       );
     } finally {
       this.running.delete(call);
@@ -42,6 +47,23 @@ export class DirectorCalls {
     }
   }
 }
+
+/** Makes a service reject the calls that {@link DirectorCalls} of another cluster sends. */
+export function forOwnCluster(
+  { service, handlers }: Implementation,
+  clusterId: () => string | undefined,
+): Implementation {
+  const check =
+    (handler: UntypedHandler): UntypedHandler =>
+    (input, context) => {
+      const named = context.headers[CLUSTER_HEADER];
+      if (named === undefined || named === clusterId()) return handler(input, context);
+      throw RpcError.of('NO_LEADER', `the director at this address does not belong to cluster ${named}`);
+    };
+  return { service, handlers: Object.fromEntries(Object.entries(handlers).map(([name, each]) => [name, check(each)])) };
+}
+
+export const CLUSTER_HEADER = 'flotilla-cluster';
 
 interface RunningCall {
   readonly to: NodeId;

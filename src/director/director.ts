@@ -36,6 +36,7 @@ import { type ClusterHandlersDependencies, implementCluster, membersOf, statusOf
 import { ClusterRuntime } from './cluster-runtime.js';
 import { type DirectorHttp, openDirectorHttp } from './dashboard/endpoint.js';
 import { type DirectorDependencies, directorDependencies } from './dependencies.js';
+import { forOwnCluster } from './director-calls.js';
 import { startEtcd } from './etcd.js';
 import { METADATA_GROUP } from './groups/director-groups.js';
 import { implementDirector } from './handlers.js';
@@ -388,14 +389,15 @@ export class Director implements AsyncDisposable {
     });
     const access = lateImplementation(AccessService, () => this.implementations?.access);
     const directors = () => members().flatMap(({ role, address }) => (role === 'director' ? [address] : []));
+    const own = (service: Implementation) => forOwnCluster(service, () => this.cluster?.clusterId);
     return [
-      lateImplementation(RegistryService, () => this.implementations?.registry),
+      own(lateImplementation(RegistryService, () => this.implementations?.registry)),
       lateImplementation(MetadataService, () => this.implementations?.metadata),
-      lateImplementation(JobService, () => this.implementations && this.cluster?.jobs.service),
+      own(lateImplementation(JobService, () => this.implementations && this.cluster?.jobs.service)),
       lateImplementation(RaftService, () => this.raftService),
       lateImplementation(GossipService, () => this.cluster?.gossip.node?.service, 'the node does not gossip yet'),
-      implementCluster(this.status_),
-      this.audit.watch(director, ['changeMembers', 'rotateGossipKeys', 'rotateTicketKeys', 'tune', 'backup']),
+      own(implementCluster(this.status_)),
+      this.audit.watch(own(director), ['changeMembers', 'rotateGossipKeys', 'rotateTicketKeys', 'tune', 'backup']),
       this.audit.watch(access, ['setRule', 'deny', 'readmit', 'setLimit']),
       implementNodeService({
         reporter: { report: () => this.reporter.report(), activity: () => this.reporter.activity() },

@@ -1,11 +1,13 @@
 import type { Clock, NodeId, Timer } from '../base/index.js';
 import { type ClientReports, type DirectorDirectory, RegistryService } from '../registry/index.js';
 import { type ChannelPool, methodRef } from '../rpc/index.js';
+import { CLUSTER_HEADER } from './director-calls.js';
 
 export interface QueueSharingParts {
   readonly reports: ClientReports;
   readonly directory: DirectorDirectory;
   readonly channels: ChannelPool;
+  readonly clusterId: string;
 }
 
 /**
@@ -13,10 +15,11 @@ export interface QueueSharingParts {
  * cluster-wide totals. It sends once per second, and nothing while all queues are empty.
  */
 export function startQueueSharing(
-  { reports, directory, channels }: QueueSharingParts,
+  { reports, directory, channels, clusterId }: QueueSharingParts,
   node: NodeId,
   clock: Clock,
 ): { close(): void } {
+  const options = { ...OPTIONS, headers: { [CLUSTER_HEADER]: clusterId } };
   let timer: Timer | undefined;
   const share = (): void => {
     const queues = reports.queues.ofOwnClients();
@@ -26,7 +29,7 @@ export function startQueueSharing(
       if (id === node) continue;
       const report = { missing: [], ejected: [], queues, tagQueues };
       // The next report replaces one that is lost.
-      channels.ask({ address, role: 'director', id }, REPORT, report, OPTIONS).catch(() => undefined);
+      channels.ask({ address, role: 'director', id }, REPORT, report, options).catch(() => undefined);
     }
   };
   const stop = reports.queues.onClientReport(() => {

@@ -22,6 +22,6 @@ export const CLOSE_CODES = {
   INTERNAL: 9,
   /** The caller's deadline has passed. */
   DEADLINE_EXCEEDED: 10,
-  /** The director belongs to another cluster than the sender. */
+  /** The two sides belong to different clusters. */
   OTHER_CLUSTER: 11,
 } as const;

@@ -33,6 +33,10 @@ export async function forwardCommand(
       ? sendParts(pacer, channel, [encodeProposal({ clusterId, group, isUrgent, command: EMPTY }), command], options)
       : sendWhole(channel, encodeProposal({ clusterId, group, isUrgent, command }), options));
     if (reply instanceof Uint8Array) return reply;
+  } catch (thrown) {
+    const error = RpcError.from(thrown);
+    // A director of another cluster has got the leader's address, so there will be an election.
+    throw error.reason === 'CLUSTER_MISMATCH' ? RpcError.of('NO_LEADER', error.message, { cause: error }) : thrown;
   } finally {
     watch.cancel();
   }

@@ -83,7 +83,7 @@ onBothTransports('a proposal for the leader on another node', (current) => {
     const world = current();
     const [a, b] = [await world.director('d1'), await world.director('d2', { clusterId: 'another' })];
     const failure = await world.run(a.network.forward(b.id, GROUP, Buffer.of(1), {}).catch((error: Error) => error));
-    expect(failure).to.include({ reason: 'CLUSTER_MISMATCH', maybeExecuted: false });
+    expect(failure).to.include({ reason: 'NO_LEADER', maybeExecuted: false });
   });
 });
 

@@ -4,14 +4,20 @@ import { directorDependencies } from '../../../src/director/dependencies.js';
 import { Director } from '../../../src/director/director.js';
 import { checkOptions } from '../../../src/director/options.js';
 import { volatileStorage } from '../../../src/director/storage.js';
+import { jobs } from '../../../src/jobs/index.js';
 import { MemoryLogStore, MemorySnapshotStore } from '../../../src/storage/index.js';
+import { jobCluster, Work } from '../jobs/job-cluster.js';
 import { directorAddress, ids, NO_TLS, registrationOf, SimulatedCluster } from './simulated-cluster.js';
 
 class TwoClusters extends SimulatedCluster {
-  /** The only director of another cluster, at the address of `d${number}`. Call its `begin` to start it. */
+  /** The only director of another cluster, with the id and at the address of `d${number}`. Call its `begin` to start it. */
   async stranger(number: number): Promise<Director> {
-    const runtime = this.runtime('director', 'stranger', directorAddress(number));
-    const options = checkOptions({ tls: NO_TLS, listen: formatAddress(directorAddress(number)) });
+    const runtime = this.runtime('director', `d${number}`, directorAddress(number));
+    const options = checkOptions({
+      tls: NO_TLS,
+      listen: formatAddress(directorAddress(number)),
+      advertise: 'other-cluster:7400',
+    });
     const storage = volatileStorage(() => ({ store: new MemoryLogStore(), snapshots: new MemorySnapshotStore() }));
     const director = Director.assemble(await directorDependencies(options, runtime, storage));
     this.endpoints.set(director, runtime.endpoint);
@@ -135,5 +141,26 @@ describe('a node that reaches a director of another cluster', () => {
     cluster.kill(directors[2]!);
     await replace(1);
     expect((await cluster.run(metadata.get('cluster')))?.text()).to.equal('other');
+  });
+});
+
+describe('a follower whose leader is replaced by a director of another cluster, with the same id', () => {
+  it('passes no request on to it', async () => {
+    const { cluster, directors, leader, run, kill } = await jobCluster('forwarding', 3);
+    const lost = leader()!;
+    const follower = directors.find((director) => director !== lost)!;
+    const client = cluster.client('c2', directors.indexOf(follower) + 1);
+    const job = await run(jobs(client).service(Work).once({}));
+    kill(lost);
+    const stranger = await TwoClusters.prototype.stranger.call(cluster, directors.indexOf(lost) + 1);
+    await run(stranger.begin());
+    // The follower redials its leader before an election.
+    for (const connection of [...cluster.endpoint(follower).connections()]) {
+      if (connection.remote.port === lost.address.port) connection.close(0, 'reconnect');
+    }
+    await cluster.clock.advance(100);
+    const requests = [job.status(), follower.metadata.put('key', 'value')];
+    const [status] = await run(Promise.all(requests));
+    expect(status).to.include({ id: job.id, state: 'waiting' });
   });
 });

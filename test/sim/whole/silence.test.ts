@@ -1,7 +1,8 @@
 import { expect } from 'chai';
 import { nodeId } from '../../../src/base/index.js';
 import { NodeService } from '../../../src/node/index.js';
-import { type ChannelPool, methodRef } from '../../../src/rpc/index.js';
+import { methodRef } from '../../../src/rpc/index.js';
+import { registrationOf } from '../cluster/simulated-cluster.js';
 import type { DirectorMachine } from './director-machine.js';
 import { GOOD_WEATHER, type WorldOptions } from './options.js';
 import { usePlainSignals } from './plain-signals.js';
@@ -38,7 +39,7 @@ describe('nodes detect and log, in virtual time', () => {
   it('a restarted director promptly, even if the first new handshake came too early', async () => {
     const { world } = await started({ directors: 1, hasResets: false });
     const [director] = world.directors as [DirectorMachine];
-    const { channels } = world.workers[0]!.worker as unknown as { readonly channels: ChannelPool };
+    const { channels } = registrationOf(world.workers[0]!.worker!).directors;
     const target = { address: director.address, role: 'director', id: nodeId('d1') } as const;
     const ping = () => channels.ask(target, methodRef(NodeService, 'ping'), {}, { timeoutMs: 10_000 });
     void ping();

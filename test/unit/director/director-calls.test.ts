@@ -27,7 +27,7 @@ function world() {
   const identity = testIdentity('director', 'd1');
   const endpoint = network.createEndpoint({ identity });
   const channels = new ChannelPool((target) => new RpcChannel({ ...common, endpoint, identity, target }), clock);
-  const calls = new DirectorCalls({ channels, addressOf: (node) => addresses.get(node) });
+  const calls = new DirectorCalls({ channels, clusterId: 'cluster', addressOf: (node) => addresses.get(node) });
   const outcome = (call: Promise<unknown>) =>
     call.catch(({ reason, maybeExecuted }: RpcError) => ({ reason, maybeExecuted }));
   const run = async <T>(call: Promise<T>): Promise<T> => {
