@@ -1,8 +1,9 @@
 import { expect } from 'chai';
+import { registrationOf } from '../cluster/simulated-cluster.js';
 import { nodeId, RpcError } from '../../../src/base/index.js';
 import { GossipService } from '../../../src/gossip/index.js';
 import { isOwnedLease } from '../../../src/metadata/protocol/lease-id.js';
-import { type ChannelPool, methodRef } from '../../../src/rpc/index.js';
+import { methodRef } from '../../../src/rpc/index.js';
 import type { DirectorMachine } from './director-machine.js';
 import { GOOD_WEATHER } from './options.js';
 import { usePlainSignals } from './plain-signals.js';
@@ -44,7 +45,7 @@ describe('certificate security, in virtual time', () => {
   it('withholds the gossip keys at a director that is starting and has no deny list yet', async () => {
     const world = await started();
     const [first] = world.directors as [DirectorMachine];
-    const { channels } = world.workers[0]!.worker as unknown as { readonly channels: ChannelPool };
+    const { channels } = registrationOf(world.workers[0]!.worker!).directors;
     const ask = async (): Promise<string> => {
       let outcome = '';
       const target = { address: first.address, role: 'director', id: undefined } as const;
