@@ -116,8 +116,8 @@ export class CurrentDirector implements DirectorCaller {
 
   /** When its director is abandoned, the call is sent again immediately, so that all calls move together and in order. */
   private sendMovable(send: Send, attempts: Attempts): Promise<unknown> {
-    const { route, near } = this.directors;
-    if (route.director === near || this.watcher.closed.aborted) this.assertConnected();
+    const { route } = this.directors;
+    this.assertConnected();
     return new Promise((resolve, reject) => {
       const sendNow = (): void => {
         // A call through another director could overtake the earlier ones.
