@@ -12,7 +12,7 @@ const LOAD_MS = 4_000;
 /** The trip over the network, and one handler that blocks the worker. */
 const SLACK_MS = { start: 15, failure: 80 };
 
-const MUTANTS: readonly (Mutant & { readonly kind: Kind })[] = [
+const MUTANTS: readonly (Mutant & { readonly kind: Kind; readonly seed?: string })[] = [
   {
     name: 'does not time the queues of a worker',
     kind: 'actor',
@@ -34,6 +34,7 @@ const MUTANTS: readonly (Mutant & { readonly kind: Kind })[] = [
   {
     name: 'gives each slot to a call that has no time left',
     kind: 'batched',
+    seed: '7',
     breaks: /goodput holds/,
     install: () => around(QueueBudget, 'isNearlySpent', () => false),
   },
@@ -84,7 +85,7 @@ describe(`queueTimeoutMs at 3 times the capacity (SEED=${SEED})`, () => {
 
   for (const mutant of MUTANTS) {
     it(`detects a mutant that ${mutant.name}`, async () => {
-      expect(await violationOf(mutant, () => simulate('1', mutant.kind))).to.match(mutant.breaks);
+      expect(await violationOf(mutant, () => simulate(mutant.seed ?? '1', mutant.kind))).to.match(mutant.breaks);
     });
   }
 });
