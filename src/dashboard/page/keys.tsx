@@ -1,6 +1,6 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { KeysPage, KeyView, MetadataAccess } from '../snapshot.js';
-import { bytes, count } from './format.js';
+import { bytes } from './format.js';
 import { KeyValue } from './key-value.js';
 import { Panel } from './panel.js';
 import { requestJson } from './use-answer.js';
@@ -87,7 +87,7 @@ function KeyRow(props: { readonly item: KeyView; readonly isOpen: boolean; reado
       <span class="name">{item.key}</span>
       <span class="value">{item.encoding === 'text' ? item.value : 'bytes'}</span>
       <span class="size">
-        {bytes(item.sizeBytes)}, revision {count(item.revision)}
+        {bytes(item.sizeBytes)}, revision {item.revision}
       </span>
     </button>
   );

@@ -115,6 +115,7 @@ describe('the dashboard in a browser', () => {
     await page.keyboard.press('Tab');
     await page.keyboard.press('Enter');
     await text('.keys .value', 'CHF');
+    await text('.keys .size', /, revision \d+$/);
     expect(await directors.output(['kv', 'get', 'shop/currency'])).to.include('CHF');
   });
 
