@@ -35,6 +35,6 @@ export function formerPeersIn(caller: ClusterStatus, record: NodeRecord): string
 /** @throws FlotillaError `MEMBER_DATA_LOST` */
 export function assertNoFormerCluster({ node, formerPeers }: NodeRecord): void {
   if (formerPeers === undefined) return;
-  const message = `director ${node} was started without its data, but is a member of the cluster at ${formerPeers}: there, run \`flotilla member remove ${node}\` and \`flotilla member add ${node}\`; then move the data directory aside, start ${node} with --join ${formerPeers}, and promote it. If that cluster has no majority left, see "Recovering from quorum loss" in the book`;
+  const message = `director ${node} began with an empty data directory, but is a member of the cluster at ${formerPeers}: there, run \`flotilla member remove ${node}\` and \`flotilla member add ${node}\`; then move the data directory aside, start ${node} with --join ${formerPeers}, and promote it. To keep the data in this directory instead, or if that cluster has no majority left, see "The first director of a grown cluster" in the book`;
   throw new FlotillaError('MEMBER_DATA_LOST', message);
 }

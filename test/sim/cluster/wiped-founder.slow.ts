@@ -107,7 +107,9 @@ describe('the first director of a grown cluster, started without its data', () =
     site.logger = { ...silentLogger, error: (_fields, message) => errors.push(message) };
     const error = await site.run(site.start(1, emptyDisk()).catch((thrown: FlotillaError) => thrown));
     expect(error).to.include({ code: 'MEMBER_DATA_LOST' });
-    expect(String(error)).to.include(`--join ${at(2)},${at(3)}`);
+    expect(String(error))
+      .to.include(`--join ${at(2)},${at(3)}`)
+      .and.to.include('To keep the data in this directory');
     expect(errors).to.deep.equal(['the director is stopping']);
     expect(site.running.get(1)?.status()).to.deep.include({ groups: [] });
     await site.run(site.operator.admin(at(2)).removeDirector('d1'));
