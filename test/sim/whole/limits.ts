@@ -1,7 +1,7 @@
 import { parseOptions } from '../../../src/config/index.js';
 import { leaseFor } from '../../../src/registry/server/handlers.js';
 
-const { lease, raft, transport } = parseOptions({});
+const { lease, raft } = parseOptions({});
 /** The time after which QUIC retransmits the first packet of a handshake (RFC 9002, section 6.2.2). */
 const HANDSHAKE_MS = 1_000;
 
@@ -13,9 +13,6 @@ export const WRITE_GAP_MS = 3 * 2 * raft.electionTimeoutMs + HANDSHAKE_MS;
 
 /** A worker that is healthy and connected to a majority is registered after one lease. */
 export const REGISTERED_MS = lease.ttlMs;
-
-/** The time after which a connection without packets is closed. */
-export const IDLE_MS = transport.idleTimeoutMs;
 
 /** A worker whose timers are late gets a lease of up to this length. */
 export const LONGEST_LEASE_MS = leaseFor(lease.ttlMs, Number.POSITIVE_INFINITY);

@@ -1,5 +1,5 @@
 import type { DirectorMachine } from './director-machine.js';
-import { IDLE_MS, REGISTERED_MS } from './limits.js';
+import { REGISTERED_MS } from './limits.js';
 import { connectedSinceMs, type Majority, togetherSinceMs } from './majority.js';
 import type { WorkerMachine } from './worker-machine.js';
 import type { World } from './world.js';
@@ -85,10 +85,6 @@ export class Registrations {
     const removed = operator.isBusy || isRecent(operator.changedMs) ? 1 : 0;
     const ended = directors.filter(({ endedMs }) => isRecent(endedMs)).length;
     if (removed + ended >= Math.min(2, directors.length)) return false;
-    // Without resets, an unused connection to an exited director looks open until its idle timeout. A renewal asks 3 directors
-    // before it searches, so it can come too late if all of those connections are dead.
-    const unnoticed = directors.filter(({ endedMs }) => endedMs > nowMs - IDLE_MS - REGISTERED_MS).length;
-    if (!world.options.hasResets && unnoticed >= 3) return false;
     return Math.max(worker.healthySinceMs, connectedSinceMs(world, [worker, ...directors])) <= nowMs - forMs;
   }
 }
