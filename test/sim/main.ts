@@ -1,17 +1,19 @@
 /**
- * `npm run sim -- [groups|clusters|actors|families|tenants|programs|outages|recovery] [--seeds N] [--first SEED]` simulates Raft
- * groups, whole clusters, actors, families of jobs, tenants in an overload or generated programs, one per seed, and stops at the
- * first that violates a guarantee. Without a kind it simulates all six.
+ * `npm run sim -- [groups|clusters|disasters|actors|families|tenants|programs|outages|recovery] [--seeds N] [--first SEED]`
+ * simulates Raft groups, whole clusters, restores and other disasters, actors, families of jobs, tenants in an overload or generated
+ * programs, one per seed, and stops at the first that violates a guarantee. Without a kind it simulates all seven.
  *
- * The same seed always gives the same run. `clusters` and `programs` have more options: `--log` prints
+ * The same seed always gives the same run. `clusters`, `disasters` and `programs` have more options: `--log` prints
  * what the nodes log, and `--all` continues after failures, which it prints. `clusters --faults 0,3` injects only these
- * faults of a seed, and `programs --episodes drain,pause` plays only these episodes. `outages` injects each kind of fault in
- * isolation, `--seeds` times, and prints what users notice. `recovery` overloads clusters that have a CPU quota, and prints how
- * each recovers. It accepts `--log` and `--all`, and `--with trigger=pause,workers=12` overrides what the seeds choose.
+ * faults of a seed, and `programs --episodes drain,pause` or `disasters --episodes restore,cut` plays only these episodes.
+ * `outages` injects each kind of fault in isolation, `--seeds` times, and prints what users notice. `recovery` overloads clusters
+ * that have a CPU quota, and prints how each recovers. It accepts `--log` and `--all`, and `--with trigger=pause,workers=12`
+ * overrides what the seeds choose.
  *
  * Exit code 0: all guarantees held, 1: one was violated, 2: usage.
  */
 import { parseArgs } from 'node:util';
+import { runDisasters } from './disasters/command.js';
 import { simulatePrograms } from './programs/command.js';
 import { Progress } from './progress.js';
 import { addCounts, NO_COUNTS, type SimCounts } from './raft/sim-counts.js';
@@ -20,7 +22,18 @@ import { simulateRecoveries } from './recovery/command.js';
 import { simulateSeeds } from './seeds-command.js';
 import { printOutages, simulateClusters } from './whole/command.js';
 
-const KINDS = ['both', 'groups', 'clusters', 'actors', 'families', 'tenants', 'programs', 'outages', 'recovery'];
+const KINDS = [
+  'both',
+  'groups',
+  'clusters',
+  'disasters',
+  'actors',
+  'families',
+  'tenants',
+  'programs',
+  'outages',
+  'recovery',
+];
 const OUTAGES_DEFAULT = '20';
 const RECOVERIES_DEFAULT = '20';
 const GROUPS_DEFAULT = '1000';
@@ -42,7 +55,7 @@ async function main(): Promise<number> {
   const [kind = 'both'] = positionals;
   if (!KINDS.includes(kind))
     throw new Error(
-      `${JSON.stringify(kind)} cannot be simulated; choose groups, clusters, actors, families, tenants, programs, outages or recovery`,
+      `${JSON.stringify(kind)} cannot be simulated; choose groups, clusters, disasters, actors, families, tenants, programs, outages or recovery`,
     );
   const first = wholeNumber('--first', values.first);
   const faults = values.faults
@@ -51,19 +64,26 @@ async function main(): Promise<number> {
     .map(Number);
   const { log, all } = values;
   if (kind !== 'clusters' && faults !== undefined) throw new Error('--faults is for clusters');
-  if (kind !== 'programs' && values.episodes !== undefined) throw new Error('--episodes is for programs');
+  const episodes = values.episodes?.split(',');
+  const hasEpisodes = kind === 'programs' || kind === 'disasters';
+  if (!hasEpisodes && episodes !== undefined) throw new Error('--episodes is for programs and disasters');
   if (kind === 'recovery') {
     const seeds = wholeNumber('--seeds', values.seeds ?? RECOVERIES_DEFAULT);
     return await simulateRecoveries({ seeds, first, log, all, overrides: values.with });
   }
   if (values.with !== undefined) throw new Error('--with is for recovery');
-  if (kind !== 'clusters' && kind !== 'programs' && (log || all))
-    throw new Error('--log and --all are for clusters, programs and recovery');
+  if (kind !== 'clusters' && !hasEpisodes && (log || all))
+    throw new Error('--log and --all are for clusters, disasters, programs and recovery');
   if (kind === 'outages') return await printOutages(wholeNumber('--seeds', values.seeds ?? OUTAGES_DEFAULT));
   if (kind === 'programs' || kind === 'both') {
     const seeds = wholeNumber('--seeds', values.seeds ?? CLUSTERS_DEFAULT);
-    const code = await simulatePrograms({ seeds, first, log, all, episodes: values.episodes?.split(',') });
+    const code = await simulatePrograms({ seeds, first, log, all, episodes });
     if (code !== 0 || kind === 'programs') return code;
+  }
+  if (kind === 'disasters' || kind === 'both') {
+    const seeds = wholeNumber('--seeds', values.seeds ?? CLUSTERS_DEFAULT);
+    const code = await runDisasters({ seeds, first, log, all, episodes });
+    if (code !== 0 || kind === 'disasters') return code;
   }
   for (const each of ['actors', 'families', 'tenants'] as const) {
     if (kind !== each && kind !== 'both') continue;

@@ -13,6 +13,8 @@ export interface SeedResult {
 export interface SeedsOptions {
   /** The program of one process. It answers each seed with a {@link SeedResult}. */
   readonly program: string;
+  /** Its arguments. */
+  readonly args?: readonly string[] | undefined;
   readonly first: number;
   readonly count: number;
   readonly onResult?: ((result: SeedResult) => void) | undefined;
@@ -24,7 +26,7 @@ export interface SeedsOptions {
  * Runs many seeds in one process per CPU core, handing each process one seed at a time. Returns the first failure, and
  * stops there unless `goesOn` is set.
  */
-export async function runSeeds({ program, first, count, onResult, goesOn = false }: SeedsOptions) {
+export async function runSeeds({ program, args = [], first, count, onResult, goesOn = false }: SeedsOptions) {
   const children = new Set<ChildProcess>();
   let next = first;
   let failed: SeedResult | undefined;
@@ -42,7 +44,7 @@ export async function runSeeds({ program, first, count, onResult, goesOn = false
   };
   const work = async (): Promise<void> => {
     for (let seed = nextSeed(); seed !== undefined; seed = nextSeed()) {
-      const child = fork(program, { execArgv: [...process.execArgv, ...HEAP] });
+      const child = fork(program, args, { execArgv: [...process.execArgv, ...HEAP] });
       children.add(child);
       await runProcess(child, seed, nextSeed, onDone).finally(() => children.delete(child));
     }

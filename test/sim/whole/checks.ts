@@ -18,8 +18,8 @@ export class Violation extends Error {
 export class Checks {
   violation: Violation | undefined;
   private readonly world: World;
-  private readonly registrations: Registrations;
-  private readonly followers: Followers;
+  private registrations: Registrations;
+  private followers: Followers;
   private leadership: { readonly leader: DirectorMachine | undefined; readonly sinceMs: number };
 
   constructor(world: World) {
@@ -27,6 +27,12 @@ export class Checks {
     this.registrations = new Registrations(world);
     this.followers = new Followers(world);
     this.leadership = { leader: undefined, sinceMs: 0 };
+  }
+
+  /** Another cluster has taken over, whose terms, log indexes and registrations are unrelated to the earlier ones. */
+  beginHistory(): void {
+    this.registrations = new Registrations(this.world);
+    this.followers = new Followers(this.world);
   }
 
   fail(message: string): void {

@@ -31,7 +31,7 @@ export class ClientMachine extends Machine {
     const checked = checkOptions({
       ...world.options.settings,
       tls: NO_TLS,
-      directors: [...this.deadDirectors, ...world.someDirectors(this.random)],
+      directors: this.directorAddresses(),
     });
     const parts = { ...commonParts(checked, runtime), interceptors: [], warmMax: 16, slowStartMs: SLOW_START_MS };
     const deps = assembleClient(parts);
@@ -52,6 +52,11 @@ export class ClientMachine extends Machine {
         process.setTimer(RESTART_MS, () => this.start());
       },
     );
+  }
+
+  /** The option `directors` of a new process. */
+  protected directorAddresses(): string[] {
+    return [...this.deadDirectors, ...this.world.someDirectors(this.random)];
   }
 
   /** Starts the workloads of a process that has joined the cluster. */

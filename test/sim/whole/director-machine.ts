@@ -3,15 +3,17 @@ import type { ClusterRuntime } from '../../../src/director/cluster-runtime.js';
 import { directorDependencies } from '../../../src/director/dependencies.js';
 import { Director } from '../../../src/director/director.js';
 import { openDiskStorage } from '../../../src/director/open-storage.js';
-import { checkOptions } from '../../../src/director/options.js';
-import type { GroupStores } from '../../../src/director/storage.js';
+import { checkOptions, type DirectorOptions } from '../../../src/director/options.js';
+import type { DirectorStorage, GroupStores } from '../../../src/director/storage.js';
 import { COMMAND_LEVEL, type MetadataStore } from '../../../src/metadata/index.js';
+import type { NodeRuntime } from '../../../src/node/index.js';
 import type { GroupId, ReplicatedGroup } from '../../../src/raft/index.js';
 import type { ProcessName, ProcessTable } from '../../../src/storage/disk/index.js';
 import { SimulatedDisk } from '../../../src/testing/index.js';
 import { promptDeflate } from '../../support/prompt-deflate.js';
 import { LogWitness } from './log-witness.js';
 import { Machine, NO_TLS } from './machine.js';
+import type { RaftSafety } from './raft-safety.js';
 import { LIST_GROUP } from './use/lists.js';
 import type { World } from './world.js';
 
@@ -41,7 +43,7 @@ export class DirectorMachine extends Machine {
   /** The director joins a running cluster instead of bootstrapping one. */
   private readonly joins: boolean;
   private boots = 0;
-  private readonly witnesses = new Map<GroupId, LogWitness>();
+  protected readonly witnesses = new Map<GroupId, LogWitness>();
 
   constructor(world: World, id: string, joins = false) {
     super(world, 'director', id);
@@ -145,21 +147,13 @@ export class DirectorMachine extends Machine {
     const life = this.lives;
     const runtime = this.openRuntime();
     const { settings } = this.world.options;
-    const isOld = this.random.fork(`peers ${life}`).chance(0.5);
-    const addresses = this.joins
-      ? { join: this.world.joinAddresses(this) }
-      : { peers: this.world.peersOf(this, isOld) };
     const { hasList } = this.world.options;
     const groups = hasList ? [{ id: LIST_GROUP, machine: this.world.lists.machineFor(this) }] : [];
     const listen = formatAddress(this.address);
     const advertise = this.world.options.hasNames ? this.advertised : undefined;
     const own = { advertise, operators: ['c*'], groups, ticketRotationMs: 0 };
-    const checked = checkOptions({ ...settings, ...addresses, ...own, tls: NO_TLS, listen });
-    const { clock, random } = runtime;
-    const lock = { clock, random, processes: this.processes() };
-    const directory = async (name: string) => this.disk.directory(name);
-    const { segmentBytes } = checked.settings.raft.persistence;
-    const opened = await openDiskStorage({ directory, lock }, runtime, segmentBytes);
+    const checked = checkOptions({ ...settings, ...this.addresses(), ...own, tls: NO_TLS, listen });
+    const opened = await this.openStorage(runtime, checked.settings.raft.persistence.segmentBytes);
     const storage = { ...opened, group: async (id: GroupId) => this.witnessed(id, await opened.group(id)) };
     const dependencies = await directorDependencies(checked, runtime, storage);
     const director = Director.assemble({ ...dependencies, deflate: promptDeflate, commandLevel: this.knownLevel });
@@ -167,11 +161,40 @@ export class DirectorMachine extends Machine {
     void director.failed.then((error) => this.onFailed(life, error));
     await director.begin();
     this.isServing = true;
-    if (hasList) this.world.lists.start(this);
+    this.onServing();
+  }
+
+  /** The options with which a new process finds the other directors. */
+  protected addresses(): Pick<DirectorOptions, 'join' | 'peers'> {
+    if (this.joins) return { join: this.world.joinAddresses(this) };
+    return { peers: this.world.peersOf(this, this.random.fork(`peers ${this.lives}`).chance(0.5)) };
+  }
+
+  protected openStorage(
+    runtime: Pick<NodeRuntime, 'clock' | 'random' | 'logger'>,
+    segmentBytes: number,
+  ): Promise<DirectorStorage> {
+    const lock = { clock: runtime.clock, random: runtime.random, processes: this.processes() };
+    const directory = async (name: string) => this.disk.directory(name);
+    return openDiskStorage({ directory, lock }, runtime, segmentBytes);
+  }
+
+  protected onServing(): void {
+    if (this.world.options.hasList) this.world.lists.start(this);
+  }
+
+  protected safetyOf(group: GroupId): RaftSafety {
+    return this.world.safetyOf(group);
+  }
+
+  /** The director has exited because it cannot use its data. */
+  protected onDataLost(error: FlotillaError): void {
+    if (this.isRotten) this.world.operator.replace(this, this.id);
+    else this.world.checks.fail(`${this.id} finds damage on a good disk: ${error.message}`);
   }
 
   private witnessed(id: GroupId, stores: GroupStores): GroupStores {
-    const witness = this.witnesses.get(id) ?? new LogWitness(this.world.safetyOf(id), () => this.isRotten);
+    const witness = this.witnesses.get(id) ?? new LogWitness(this.safetyOf(id), () => this.isRotten);
     this.witnesses.set(id, witness);
     witness.watch(stores.store, (message) => this.world.checks.fail(`${this.id}: ${message}`));
     return stores;
@@ -183,7 +206,7 @@ export class DirectorMachine extends Machine {
     const fail = (message: string): void => world.checks.fail(`${this.id}: ${message}`);
     for (const [id, witness] of this.witnesses) {
       const group = id === 0 ? metadata?.group : this.ownGroup(id);
-      if (group !== undefined) world.safetyOf(id).watch(group, witness, fail);
+      if (group !== undefined) this.safetyOf(id).watch(group, witness, fail);
     }
   }
 
@@ -197,9 +220,7 @@ export class DirectorMachine extends Machine {
     this.failures.push(error instanceof Error ? error.message : String(error));
     this.kill();
     this.world.after(RESTART_MS, () => this.start());
-    if (!(error instanceof FlotillaError) || !NEEDS_NEW_DISK.includes(error.code)) return;
-    if (this.isRotten) this.world.operator.replace(this, this.id);
-    else this.world.checks.fail(`${this.id} finds damage on a good disk: ${error.message}`);
+    if (error instanceof FlotillaError && NEEDS_NEW_DISK.includes(error.code)) this.onDataLost(error);
   }
 
   /** The processes of this machine as the lock of the data directory sees them. */

@@ -36,6 +36,14 @@ export class Operator {
     void this.carryOut(old, id);
   }
 
+  /** Runs other work that changes the members, during which no majority has to make progress. */
+  async perform(order: string, work: () => Promise<void>): Promise<void> {
+    this.order = order;
+    await work();
+    this.order = undefined;
+    this.changedMs = this.world.nowMs;
+  }
+
   private async carryOut(old: DirectorMachine, id: string): Promise<void> {
     const { world } = this;
     if (id === old.id) await this.remove(old);

@@ -156,7 +156,7 @@ function problemOfOldReads(world: World, truth: readonly MetadataEvent[], fromRe
   return undefined;
 }
 
-function stateOf(world: World): string {
+export function stateOf(world: World): string {
   return world.directors
     .map((machine) => {
       const { id, isUp, isServing, failures, metadata } = machine;

@@ -1,4 +1,4 @@
-import { checkKvHistory } from '../../../src/testing/index.js';
+import { checkKvHistory, type KvOperation } from '../../../src/testing/index.js';
 import { Violation } from './checks.js';
 import { drawFaults, drawLongFault, type Fault, Faults } from './faults.js';
 import { LONGEST_LEASE_MS } from './limits.js';
@@ -62,7 +62,7 @@ async function simulate({ seed, options, faults: given, logger }: WholeRun): Pro
   await world.run(FAULTY_MS);
   faults.end();
   await demandRecovery(world);
-  checkHistory(world);
+  checkKeys(world, world.history.close());
   world.checks.checkExecutions();
   world.checks.assertNone();
   return {
@@ -120,8 +120,9 @@ export function faultsOf(world: World): Fault[] {
   return faults;
 }
 
-function checkHistory(world: World): void {
-  const { verdict, keys, explanation } = checkKvHistory(world.history.close(), { stepsMax: STEPS_MAX });
+/** The operations of all clients on the shared keys of one cluster are linearizable. */
+export function checkKeys(world: World, operations: readonly KvOperation[]): void {
+  const { verdict, keys, explanation } = checkKvHistory(operations, { stepsMax: STEPS_MAX });
   if (verdict === 'violated') world.checks.fail(`the clients' history of keys is not linearizable: ${explanation}`);
   if (verdict === 'undecided') world.checks.fail(`the history of ${keys.join(', ')} is too hard to check`);
 }

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
-import { registrationOf } from '../cluster/simulated-cluster.js';
 import { nodeId, RpcError } from '../../../src/base/index.js';
 import { GossipService } from '../../../src/gossip/index.js';
 import { isOwnedLease } from '../../../src/metadata/protocol/lease-id.js';
 import { methodRef } from '../../../src/rpc/index.js';
+import { registrationOf } from '../cluster/simulated-cluster.js';
 import type { DirectorMachine } from './director-machine.js';
 import { GOOD_WEATHER } from './options.js';
 import { usePlainSignals } from './plain-signals.js';

@@ -28,8 +28,12 @@ export class HeldLocks {
   }
 }
 
-/** Acquires a contended lock, holds it for a while, and releases it. */
-export function startLocks(user: User): void {
+/**
+ * Acquires a contended lock, holds it for a while, and releases it.
+ *
+ * @param holders returns the holders in the cluster that the client uses now
+ */
+export function startLocks(user: User, holders = (): HeldLocks => user.machine.world.locks): void {
   const { machine, client, random } = user;
   const { world, process } = machine;
   const next = (): void =>
@@ -41,11 +45,12 @@ export function startLocks(user: User): void {
     const lock = await client.metadata.lock('shared', { ttlMs: 2_000, timeoutMs: TIMEOUT_MS }).finally(() => {
       hasEnded = true;
     });
-    const wrong = lock.isHeld ? world.locks.add(lock, user) : undefined;
+    const locks = holders();
+    const wrong = lock.isHeld ? locks.add(lock, user) : undefined;
     if (wrong !== undefined) world.checks.fail(wrong);
     await new Promise<void>((resolve) => void process.setTimer(random.float() * 1_500, resolve));
     // Others may acquire it as soon as the release is in flight.
-    world.locks.remove(lock);
+    locks.remove(lock);
     next();
     await lock.release().catch(() => undefined);
   };

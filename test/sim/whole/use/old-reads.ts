@@ -4,6 +4,7 @@ import { KEY_PREFIX, withoutPadding } from './keys.js';
 /** The result of an `eventual` read: all shared keys as of one revision. */
 export interface OldRead {
   readonly client: string;
+  readonly returnedMs: number;
   readonly revision: number;
   /** Keys with their values, in order. */
   readonly entries: readonly string[];
@@ -25,6 +26,7 @@ export function startOldReads(user: User): void {
         hasEnded = true;
         world.oldReads.push({
           client: machine.id,
+          returnedMs: world.nowMs,
           revision,
           entries: items.map((item) => entryText(item.key, item.text())),
         });
