@@ -119,7 +119,7 @@ export class ScheduleRunner implements Attachment {
     const nowMs = Math.floor(host.clock.wallMs());
     const isCurrent = state?.timetable === schedule.timetable.text;
     // A restored timetable is older than the code of the workers that are running.
-    if (state?.clusterId !== undefined && state.clusterId !== clusterId) this.isStarting = true;
+    if (clusterId !== undefined && (state?.clusterId ?? clusterId) !== clusterId) this.isStarting = true;
     // A worker that starts with the timetable that was last replaced may be an old one that restarts during a deploy.
     const isNewer = state?.replaced === schedule.timetable.text ? state.isFallback === true : this.isStarting;
     if (state === undefined || (!isCurrent && isNewer)) {

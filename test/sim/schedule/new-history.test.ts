@@ -1,10 +1,12 @@
 import { expect } from 'chai';
 import { silentLogger } from '../../../src/base/index.js';
+import { ClusterClient } from '../../../src/client/index.js';
 import { Metadata } from '../../../src/metadata/index.js';
 import { pauseSchedule, type ScheduleOptions } from '../../../src/schedule/index.js';
 import { planTakeover } from '../../../src/schedule/plan.js';
+import { keysOf } from '../../../src/schedule/state.js';
 import { intervalTimetable } from '../../../src/schedule/timetable.js';
-import { replace } from '../mutation.js';
+import { replace, replaceGetter } from '../mutation.js';
 import { simulateRestore } from './restore.js';
 import { withJob } from './scheduled-cluster.js';
 
@@ -101,6 +103,25 @@ describe('a schedule in a new history', () => {
     await sim.replaceDirector(backup);
     await sim.until(25);
     expect(sim.runs).to.deep.equal(['10/1', '20/1']);
+  });
+
+  it('settles on one timetable if the directors no longer name their cluster', async () => {
+    const sim = await withJob({ every: '7s' });
+    sim.start();
+    await sim.until(1);
+    const restore = replaceGetter(ClusterClient.prototype, 'clusterId', () => undefined);
+    const changes = async () => (await sim.cluster.run(sim.operator.metadata.get(keysOf('job').state)))?.version;
+    try {
+      sim.start({ every: '8s' });
+      await sim.until(2);
+      sim.start({ every: '9s' });
+      await sim.until(3);
+      const before = await changes();
+      await sim.until(5);
+      expect(await changes()).to.equal(before);
+    } finally {
+      restore();
+    }
   });
 
   it('does not claim an occurrence that it has found free in the former history', async () => {
