@@ -3,6 +3,7 @@ import {
   type AbortSource,
   Attempts,
   abortError,
+  eitherSignal,
   isTransient,
   KeyedSemaphore,
   REASONS,
@@ -39,11 +40,11 @@ export class CurrentDirector implements DirectorCaller {
   }
 
   unary(method: MethodRef, input: unknown, options?: CallOptions): Promise<unknown> {
-    return this.call(method, input, false, options);
+    return this.call(method, input, isUnexecuted, options);
   }
 
   repeatable(method: MethodRef, input: unknown, options?: CallOptions): Promise<unknown> {
-    return this.call(method, input, true, options);
+    return this.call(method, input, () => true, options);
   }
 
   /**
@@ -58,26 +59,22 @@ export class CurrentDirector implements DirectorCaller {
     const attempts = new Attempts(LEADER_RETRY, this.env.clock.nowMs() + timeoutMs);
     const nextCopy = this.copiesOf(method, input);
     let history: string | undefined;
-    const send = async (channel: NodeChannel, ownerSignal?: AbortSignal): Promise<unknown> => {
+    const send: Send = async (channel, abandoned) => {
       const { clusterId } = this.directors;
       if (!attempts.maybeExecuted) history = clusterId;
       if (method.definition.requestId !== undefined && (history ?? clusterId) !== clusterId) throw historyEnded();
-      return await channel.unary(method, nextCopy(), { ownerSignal, ...this.withTimeLeft(attempts, options) });
+      return await channel.unary(method, nextCopy(), this.optionsOf(attempts, options, abandoned));
     };
+    const isOver = (): boolean => context?.signal.aborted === true || context?.remainingMs() === 0;
     try {
-      for (;;) {
-        try {
-          const reply = await this.attempt(method, send, attempts, idempotent);
-          this.leaderHeardMs = this.env.clock.nowMs();
-          return reply;
-        } catch (thrown) {
-          const error = RpcError.from(thrown);
-          attempts.failed(error);
-          const isOver = context?.signal.aborted === true || context?.remainingMs() === 0;
-          if (isOver || !idempotent || !isTransient(error, LEADER_RETRY.exceptions)) throw attempts.outcome(error);
-          await this.backOff(attempts, error, true, options, () => noLeader(error, attempts));
-        }
-      }
+      const reply = await this.retry(() => this.attempt(method, send, attempts, idempotent), {
+        attempts,
+        options,
+        mayRetry: (error) => idempotent && !isOver() && isTransient(error, LEADER_RETRY.exceptions),
+        explain: (error) => noLeader(error, attempts),
+      });
+      this.leaderHeardMs = this.env.clock.nowMs();
+      return reply;
     } finally {
       this.slots.release(method.name);
     }
@@ -100,14 +97,13 @@ export class CurrentDirector implements DirectorCaller {
 
   /** One attempt of {@link leader}. */
   private attempt(method: MethodRef, send: Send, attempts: Attempts, isIdempotent: boolean): Promise<unknown> {
-    if (method.definition.isLongPoll === true) return this.poll(send);
-    if (!isIdempotent) return send(this.director().channel);
-    return this.sendMovable(send, attempts);
+    const director = this.director();
+    if (method.definition.isLongPoll === true) return this.poll(director, send);
+    return isIdempotent ? this.sendMovable(send, attempts) : send(director.channel);
   }
 
   /** A long poll is late by design, so it ends only when the node has left its director. */
-  private async poll(send: Send): Promise<unknown> {
-    const { name, channel, watches } = this.director();
+  private async poll({ name, channel, watches }: KnownDirector, send: Send): Promise<unknown> {
     const left = new AbortController();
     const abandon = (why: string): void => left.abort(RpcError.of('CONNECTION_LOST', `left director ${name}: ${why}`));
     watches.add(abandon);
@@ -117,7 +113,6 @@ export class CurrentDirector implements DirectorCaller {
   /** When its director is abandoned, the call is sent again immediately, so that all calls move together and in order. */
   private sendMovable(send: Send, attempts: Attempts): Promise<unknown> {
     const { route } = this.directors;
-    this.assertConnected();
     return new Promise((resolve, reject) => {
       const sendNow = (): void => {
         // A call through another director could overtake the earlier ones.
@@ -162,79 +157,58 @@ export class CurrentDirector implements DirectorCaller {
   /** The stream may be retried as long as no reply has been delivered. */
   async *serverStream(method: MethodRef, input: unknown, options: CallOptions = {}): AsyncGenerator<unknown, void> {
     const attempts = this.attemptsFor(options);
-    let delivered = false;
-    for (;;) {
-      try {
-        for await (const message of this.director().channel.serverStream(
-          method,
-          input,
-          this.withTimeLeft(attempts, options),
-        )) {
-          delivered = true;
-          yield message;
-        }
-        return;
-      } catch (thrown) {
-        const error = RpcError.from(thrown);
-        if (delivered) throw error;
-        await this.backOff(attempts, error, false, options);
-      }
+    const open = async () => {
+      const stream = this.director().channel.serverStream(method, input, this.optionsOf(attempts, options));
+      const replies = stream[Symbol.asyncIterator]();
+      return { replies, first: await replies.next() };
+    };
+    const { replies, first } = await this.retry(open, { attempts, options, mayRetry: isUnexecuted });
+    try {
+      for (let next = first; next.done !== true; next = await replies.next()) yield next.value;
+    } finally {
+      await replies.return?.();
     }
   }
 
-  private async call(
+  private call(
     method: MethodRef,
     input: unknown,
-    isIdempotent: boolean,
+    mayRetry: Retries['mayRetry'],
     options: CallOptions = {},
   ): Promise<unknown> {
     const attempts = this.attemptsFor(options);
+    const send = () => this.director().channel.unary(method, input, this.optionsOf(attempts, options));
+    return this.retry(send, { attempts, options, mayRetry });
+  }
+
+  private async retry<Result>(attempt: () => Promise<Result>, retries: Retries): Promise<Result> {
+    const { attempts, mayRetry, explain } = retries;
+    const { clock, waiting } = this.env;
     for (;;) {
       try {
-        return await this.director().channel.unary(method, input, this.withTimeLeft(attempts, options));
+        return await attempt();
       } catch (thrown) {
         const error = RpcError.from(thrown);
         attempts.failed(error);
-        await this.backOff(attempts, error, isIdempotent, options);
+        if (!mayRetry(error)) throw attempts.outcome(error);
+        const lastError = (): RpcError => explain?.(error) ?? error;
+        const pauseMs = attempts.retryDelayMs(error, true, clock.nowMs());
+        if (pauseMs === undefined) throw attempts.outcome(lastError());
+        const finalError = await waiting.pause(retries, { pauseMs, explain: lastError });
+        if (finalError !== undefined) throw finalError;
       }
     }
   }
 
-  /** @throws RpcError as {@link assertConnected} */
-  private director(): KnownDirector {
-    this.assertConnected();
-    return this.directors.near;
-  }
-
   /** @throws RpcError `CLOSED`, `NOT_CONNECTED` */
-  private assertConnected(): void {
+  private director(): KnownDirector {
     const { watcher } = this;
-    if (watcher.closed.aborted) throw RpcError.of('CLOSED', 'the client was closed');
+    watcher.closed.throwIfAborted();
     // A director that has not sent the registry yet may be dead, and a call to it would be slow to fail.
-    if (watcher.isConnected) return;
+    if (watcher.isConnected) return this.directors.near;
     const cause = watcher.lastError;
     const why = cause === undefined ? '' : `: ${cause.message}`;
     throw RpcError.of('NOT_CONNECTED', `no director can be reached at the moment${why}`, { cause });
-  }
-
-  /**
-   * Resolves when the call may be sent again after `error`.
-   *
-   * @param lastError returns the error of a call that is not retried or has no time left
-   * @throws RpcError the final error of the call
-   */
-  private async backOff(
-    attempts: Attempts,
-    error: RpcError,
-    isIdempotent: boolean,
-    options: CallOptions,
-    lastError = () => error,
-  ): Promise<void> {
-    const { clock, waiting } = this.env;
-    const pauseMs = attempts.retryDelayMs(error, isIdempotent, clock.nowMs());
-    if (pauseMs === undefined) throw attempts.outcome(lastError());
-    const finalError = await waiting.pause({ attempts, options }, { pauseMs, explain: lastError });
-    if (finalError !== undefined) throw finalError;
   }
 
   private attemptsFor({ timeoutMs = WAIT_MS }: CallOptions): Attempts {
@@ -242,16 +216,30 @@ export class CurrentDirector implements DirectorCaller {
   }
 
   /**
-   * Returns the options with the time that is left until the deadline. A call without `timeoutMs` keeps the channel's
-   * default timeout; the deadline then only limits how long it waits for a director.
+   * Returns the options of one attempt. A call without `timeoutMs` keeps the channel's default timeout; the deadline then only
+   * limits how long it waits for a director. Closing a worker's client closes no channel, so a signal ends the call.
    */
-  private withTimeLeft({ deadlineMs }: Attempts, options: CallOptions): CallOptions {
-    if (options.timeoutMs === undefined || options.timeoutMs === 0) return options;
-    return { ...options, timeoutMs: Math.max(1, deadlineMs - this.env.clock.nowMs()) };
+  private optionsOf({ deadlineMs }: Attempts, options: CallOptions, abandoned?: AbortSignal): CallOptions {
+    const ownerSignal = eitherSignal(eitherSignal(this.watcher.closed, abandoned), options.ownerSignal);
+    if (options.timeoutMs === undefined || options.timeoutMs === 0) return { ...options, ownerSignal };
+    return { ...options, ownerSignal, timeoutMs: Math.max(1, deadlineMs - this.env.clock.nowMs()) };
   }
 }
 
 type Send = (channel: NodeChannel, abandoned?: AbortSignal) => Promise<unknown>;
+
+interface Retries {
+  readonly attempts: Attempts;
+  readonly options: CallOptions;
+  /** Restricts the retries that the policy of `attempts` allows. */
+  readonly mayRetry: (error: RpcError) => boolean;
+  /** Returns the error of a call that has no time left after `error`. Default: that one. */
+  readonly explain?: (error: RpcError) => RpcError;
+}
+
+function isUnexecuted({ maybeExecuted }: RpcError): boolean {
+  return !maybeExecuted;
+}
 
 /** Only the former cluster could have recognised a second copy of the write. */
 function historyEnded(): RpcError {

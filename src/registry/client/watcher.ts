@@ -49,7 +49,6 @@ export class RegistryWatcher {
   private readonly deps: RegistryWatcherDependencies;
   private readonly ended = new AbortController();
   private readonly synced = deferred<void>();
-  private channel: NodeChannel | undefined;
   private running: Promise<void> | undefined;
   private readonly backoff: Backoff;
   private connected = false;
@@ -80,10 +79,10 @@ export class RegistryWatcher {
 
   /** The channel to the watched director, for calls to it. */
   get director(): NodeChannel | undefined {
-    return this.channel;
+    return this.connected ? this.directors.near.channel : undefined;
   }
 
-  /** Aborted when the watcher is closed. */
+  /** Aborted with `CLOSED` when the watcher is closed. */
   get closed(): AbortSignal {
     return this.ended.signal;
   }
@@ -115,8 +114,8 @@ export class RegistryWatcher {
 
   async close(): Promise<void> {
     if (this.ended.signal.aborted) return;
-    this.ended.abort();
-    this.synced.reject(RpcError.of('CLOSED', 'the client was closed'));
+    this.ended.abort(RpcError.of('CLOSED', 'the client was closed'));
+    this.synced.reject(this.ended.signal.reason);
     await this.running;
   }
 
@@ -153,7 +152,7 @@ export class RegistryWatcher {
     const { channel, name } = director;
     const { clock, table, directorsOnly = false } = this.deps;
     const watch = new AbortController();
-    const stop = (): void => watch.abort(RpcError.of('CLOSED', 'the client was closed'));
+    const stop = (): void => watch.abort(this.ended.signal.reason);
     this.ended.signal.addEventListener('abort', stop, { once: true });
     const onSilence = (sinceMs: number): void => {
       watch.abort(RpcError.of('CONNECTION_LOST', `director ${name} ${this.silenceText()}`));
@@ -165,7 +164,6 @@ export class RegistryWatcher {
     const carrier = new CallCarrier(channel);
     const idle = new IdleTimer(clock, this.connectTimeoutMs(), onSilence, () => carrier.heardMs);
     try {
-      this.channel = channel;
       const { onCarrier } = carrier;
       const options = { priority: 'control', signal: watch.signal, timeoutMs: 0, onCarrier } as const;
       const position = this.needsSnapshot ? { epoch: table.position?.epoch } : table.position;
@@ -183,7 +181,6 @@ export class RegistryWatcher {
     } finally {
       director.watches.delete(abandon);
       idle.stop();
-      this.channel = undefined;
       this.ended.signal.removeEventListener('abort', stop);
     }
   }
