@@ -23,14 +23,14 @@ export class LeaderRoute {
   isLeaderless = false;
   private readonly directors: RoutedDirectors;
   private readonly clock: Clock;
-  /** The leader according to the directors. */
-  private leader: KnownDirector | undefined;
+  /** The leader according to the directors. Only its name is kept, because a director that leaves the cluster is forgotten. */
+  private leaderName = '';
   /** The highest term for which a director has named a leader. */
   private term = 0;
   /** Whether the node connects to the leader. That does not pay for jobs, because the leader would get all workers. */
   private isDirect = false;
   /** Takes the reads that another director has rejected, for example at its watch limit. That is no reason to move anything else. */
-  private detour: KnownDirector | undefined;
+  private detourName = '';
   private checkTimer: Timer | undefined;
   private lastAsked: KnownDirector | undefined;
   private isAsking = false;
@@ -42,14 +42,16 @@ export class LeaderRoute {
 
   /** The director that receives the next request. */
   get director(): KnownDirector {
-    if (this.leader?.isUsable === true) return this.leader;
+    const { leader } = this;
+    if (leader?.isUsable === true) return leader;
     const { near } = this.directors;
     return near.isUsable ? near : ([...this.directors.all()].find(({ isUsable }) => isUsable) ?? near);
   }
 
   /** The director that receives the next watch or stale read. */
   get reader(): KnownDirector {
-    return this.detour?.isLost === false ? this.detour : this.directors.near;
+    const detour = this.directors.named(this.detourName);
+    return detour?.isLost === false ? detour : this.directors.near;
   }
 
   /** Watches a call until it is removed from `director.calls`. */
@@ -68,8 +70,8 @@ export class LeaderRoute {
   follow(name: string): void {
     const leader = this.directors.named(name);
     if (leader === undefined) return;
-    const isNew = leader !== this.leader;
-    this.leader = leader;
+    const isNew = name !== this.leaderName;
+    this.leaderName = name;
     leader.isSuspected = false;
     if (!leader.isUsable) this.probe(leader, isNew ? 0 : REFRESH_MS);
   }
@@ -77,6 +79,8 @@ export class LeaderRoute {
   /** Call this when a request for the leader has failed at `director`. */
   onFailure(director: KnownDirector, error: RpcError): void {
     if (!mayWorkElsewhere(error) || this.checkLost(director, error)) return;
+    // An overloaded leader rejects the jobs of all workers, whose handshakes with other directors would add to the load.
+    if (!this.isDirect && error.reason !== 'NO_LEADER') return;
     director.isSuspected = true;
     this.askAnother(director);
   }
@@ -84,24 +88,26 @@ export class LeaderRoute {
   /** Call this when a watch or a stale read has failed at `director`. */
   onReadFailure(director: KnownDirector, error: RpcError): void {
     if (!mayWorkElsewhere(error) || this.checkLost(director, error)) return;
-    if (director === this.reader) this.detour = this.directors.after(director);
+    if (director === this.reader) this.detourName = this.directors.after(director).name;
   }
 
   /** Forgets the leader of another history, whose terms may be higher. */
   reset(): void {
-    this.leader = undefined;
-    this.detour = undefined;
+    this.leaderName = '';
+    this.detourName = '';
     this.term = 0;
   }
 
   /** Lets the connections close that the node does not need between calls. */
   releaseIdle(): void {
     for (const director of this.directors.all()) {
-      const isKept =
-        director === this.directors.near ||
-        (!director.isLost && (director === this.leader || director === this.detour));
-      if (!isKept && !director.isBusy) director.release();
+      const isRouted = !director.isLost && [this.leaderName, this.detourName].includes(director.name);
+      if (!isRouted && !director.isBusy && director !== this.directors.near) director.release();
     }
+  }
+
+  private get leader(): KnownDirector | undefined {
+    return this.directors.named(this.leaderName);
   }
 
   /** Returns whether the director is gone or about to go, and then searches for another one. */
@@ -202,9 +208,8 @@ export class LeaderRoute {
     director.isSuspected = !isCurrent;
     if (!isCurrent) return;
     // A deposed leader may not know it yet.
-    if (this.leader !== undefined && this.leader !== director && this.leader.name !== leader) {
-      this.leader.isSuspected = true;
-    }
+    const former = this.leader;
+    if (former !== undefined && former !== director && former.name !== leader) former.isSuspected = true;
     this.term = term;
     if (this.isDirect) this.follow(leader);
     this.moveOverdueCalls();
