@@ -45,9 +45,10 @@ export class Dialer {
     return this.peerAt(address).pace.patienceMs;
   }
 
-  /** The peer has completed a handshake or ended a silence after `delayMs`. */
-  onAnswer(address: SocketAddress, delayMs: number): void {
+  /** The peer has completed a handshake or ended a silence after `elapsedMs`. A pause of this process is no delay of the answer. */
+  onAnswer(address: SocketAddress, elapsedMs: number): void {
     const { clock } = this.options;
+    const delayMs = elapsedMs - processHealth(clock).pausedSince(clock.nowMs() - elapsedMs);
     const peer = this.peerAt(address);
     if (peer !== this.latestAnswer.peer) this.previousDelay = this.latestAnswer.delay;
     this.latestAnswer = { peer, delay: new RecentDelay(clock) };

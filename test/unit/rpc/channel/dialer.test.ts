@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { Prng, processHealth, SLOW_TCP_PEER } from '../../../../src/base/index.js';
 import { Dial, type StartHandshake } from '../../../../src/rpc/channel/dial.js';
 import { Dialer, HANDSHAKES_MAX } from '../../../../src/rpc/index.js';
-import { SimulatedClock } from '../../../../src/testing/index.js';
+import { SimulatedClock, SimulatedProcess } from '../../../../src/testing/index.js';
 import { closedLocally } from '../../../../src/transport/close-reasons.js';
 import type { Connection } from '../../../../src/transport/index.js';
 import { reportContention } from '../../base/time/contention.js';
@@ -123,5 +123,17 @@ describe('the dialer of a node', () => {
     expect(state()).to.deep.equal([4_000, 2_000, false]);
     await clock.advance(90_000);
     expect(state()).to.deep.equal([62.5, 31.25, true]);
+  });
+
+  it('does not count a pause of its own process as the delay of a peer', async () => {
+    const process = new SimulatedProcess({ clock });
+    dialer = new Dialer({ clock: process, random: new Prng('dialer'), backoffMsMax: 5_000 });
+    const handshake = dial(1);
+    process.pause();
+    await clock.advance(5_000);
+    process.resume();
+    dialer.onOpen(handshake);
+    // The pause is known from when the first timer was due.
+    expect(dialer.patienceMs(at(1))).to.equal(500);
   });
 });
