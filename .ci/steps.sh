@@ -6,6 +6,7 @@ NEWEST_NODE_VERSION=26
 
 VERSIONS='versions-older versions-newest'
 CHAOS='chaos-matrixai chaos-tcp chaos-addon chaos-mixed chaos-fallback'
+INCIDENTS=('wipe-first,path' 'restore,reuse' 'recover,wipe')
 OUTAGES='outages-matrixai outages-tcp outages-addon'
 
 QUICK='types lint surface test'
@@ -180,9 +181,15 @@ step_long() {
 }
 
 step_chaos() {
+  local step turn
   take_seed
-  # Each transport gets another schedule.
-  chaos "$1" --seed "$seed-$1" --minutes 0.5
+  # Each transport gets another schedule, and the next pair of incidents.
+  turn=$seed
+  for step in $CHAOS; do
+    if [ "$step" = "chaos-$1" ]; then break; fi
+    turn=$((turn + 1))
+  done
+  chaos "$1" --seed "$seed-$1" --minutes 0.5 --faults "storm,${INCIDENTS[turn % ${#INCIDENTS[@]}]}"
 }
 
 step_versions() {

@@ -3,11 +3,13 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { destination, pino } from 'pino';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
+import { connectDirectors, type DirectorClient } from '../../../src/entries/admin.js';
 import { DevelopmentCa } from '../../../src/entries/certs.js';
-import { ClusterClient, type DirectorOptions, type Options } from '../../../src/index.js';
+import { ClusterClient, Director, type DirectorOptions, type Options } from '../../../src/index.js';
 import { Network } from './network.js';
 import { ChaosNode } from './node.js';
 import type { NodePlan } from './node-process.js';
+import { Operator } from './operator.js';
 import { type ChaosTransport, transportOptions } from './transports.js';
 
 export interface ChaosClusterOptions {
@@ -15,7 +17,7 @@ export interface ChaosClusterOptions {
   readonly workers: number;
   readonly seed: string;
   readonly transport: ChaosTransport;
-  /** The directory for data, logs and the lists of executed calls. */
+  /** The directory for certificates, data, backups, logs and the lists of executed calls. */
   readonly dir: string;
   readonly onWrong: (message: string) => void;
 }
@@ -25,97 +27,115 @@ export class ChaosCluster {
   readonly network: Network;
   readonly directors: readonly ChaosNode[];
   readonly workers: readonly ChaosNode[];
-  /** Where the directors serve etcd clients. */
-  readonly etcdAddresses: readonly string[];
-  private readonly addresses: readonly string[];
-  private readonly logDir: string;
-  private readonly tls: (role: 'client', id: string) => Promise<DirectorOptions['tls']>;
+  readonly operator: Operator;
+  /** The directors that clients and workers are given. They learn the others from the cluster. */
+  readonly configuredAddresses: readonly string[];
+  private readonly options: ChaosClusterOptions;
+  private readonly ca: DevelopmentCa;
+  private readonly foreign: ChaosNode[] = [];
   private readonly clients: ClusterClient[] = [];
 
-  private constructor(
-    network: Network,
-    nodes: readonly ChaosNode[],
-    addresses: { readonly own: readonly string[]; readonly etcd: readonly string[] },
-    logDir: string,
-    tls: ChaosCluster['tls'],
-  ) {
-    this.logDir = logDir;
+  private constructor(options: ChaosClusterOptions, ca: DevelopmentCa, network: Network, plans: readonly NodePlan[]) {
+    this.options = options;
+    this.ca = ca;
     this.network = network;
-    this.directors = nodes.filter(({ role }) => role === 'director');
-    this.workers = nodes.filter(({ role }) => role === 'worker');
-    this.addresses = addresses.own;
-    this.etcdAddresses = addresses.etcd;
-    this.tls = tls;
+    this.directors = plans.filter(({ role }) => role === 'director').map((plan) => this.nodeOf(plan, plan.id));
+    this.workers = plans.filter(({ role }) => role === 'worker').map((plan) => this.nodeOf(plan, plan.id));
+    this.operator = new Operator(options.dir, this.directors, { transport: transportOptions(options.transport, 0) });
+    this.configuredAddresses = this.directors
+      .slice(0, Math.max(2, options.directors - 1))
+      .map(({ address }) => address);
+    for (const worker of this.workers) worker.formation = { join: this.configuredAddresses };
   }
 
-  /** Resolves when all nodes are ready. */
-  static async start(options: ChaosClusterOptions): Promise<ChaosCluster> {
-    const { directors, workers, seed, transport, dir, onWrong } = options;
-    const ca = await DevelopmentCa.ephemeral();
-    const tls = async (role: 'director' | 'worker' | 'client', id: string): Promise<DirectorOptions['tls']> => {
-      const { certPem, keyPem } = await ca.issue({ role, id });
-      return { ca: ca.certPem, cert: certPem, key: keyPem };
-    };
+  /** Opens the proxies. No process runs yet. */
+  static async prepare(options: ChaosClusterOptions): Promise<ChaosCluster> {
+    const { directors, workers, seed, transport, dir } = options;
+    for (const part of ['data', 'logs', 'executed']) mkdirSync(join(dir, part), { recursive: true });
+    const ca = await DevelopmentCa.create({ dir: join(dir, 'certs') });
     const network = new Network(seed, transport);
     const ids = [...idsOf('d', directors), ...idsOf('w', workers)];
     const ports = await freePorts('127.0.0.1', ids.length * 4 + directors);
-    const places = new Map<string, Place>();
+    const plans: NodePlan[] = [];
     for (const [index, id] of ids.entries()) {
       const [port, bulkPort, proxyPort, bulkProxyPort] = ports.slice(index * 4) as [number, number, number, number];
       const host = network.addHost(id);
       await network.add(id, port, host, proxyPort);
       await network.add(id, bulkPort, host, bulkProxyPort);
-      places.set(id, { listen: `${host}:${port}`, bulkPort, address: `127.0.0.1:${proxyPort}`, bulkProxyPort });
-    }
-    const founders = ids.slice(0, directors);
-    const etcd = new Map(founders.map((id, index) => [id, `127.0.0.1:${ports[ids.length * 4 + index]}`]));
-    const peers = Object.fromEntries(founders.map((id) => [id, places.get(id)?.address ?? '']));
-    for (const part of ['data', 'logs', 'executed']) mkdirSync(join(dir, part), { recursive: true });
-    const nodes: ChaosNode[] = [];
-    for (const [id, { listen, bulkPort, address, bulkProxyPort }] of places) {
-      const role = id in peers ? 'director' : 'worker';
-      const common = { id, listen, bulkPort, advertise: address, tls: await tls(role, id) };
-      const own =
-        role === 'director'
-          ? { ...DIRECTOR, peers, dataDir: join(dir, 'data', id), etcd: etcd.get(id) }
-          : { join: Object.values(peers) };
-      const executedFile = join(dir, 'executed', id);
-      const plan: NodePlan = {
-        role,
+      const role = index < directors ? 'director' : 'worker';
+      const common = {
         id,
-        bulkProxyPort,
-        executedFile,
-        options: { ...common, ...own, transport: { ...TRANSPORT, ...transportOptions(transport, nodes.length) } },
+        listen: `${host}:${port}`,
+        bulkPort,
+        advertise: `127.0.0.1:${proxyPort}`,
+        tls: await tlsOf(ca, role, id),
+        transport: { ...TRANSPORT, ...transportOptions(transport, index) },
       };
-      nodes.push(new ChaosNode(plan, join(dir, 'logs', `${id}.log`), onWrong));
+      const etcd = `127.0.0.1:${ports[ids.length * 4 + index]}`;
+      const own = role === 'director' ? { ...DIRECTOR, dataDir: join(dir, 'data', id), etcd } : {};
+      plans.push({ role, id, bulkProxyPort, executedFile: join(dir, 'executed', id), options: { ...common, ...own } });
     }
-    const addresses = { own: Object.values(peers), etcd: [...etcd.values()] };
-    const cluster = new ChaosCluster(network, nodes, addresses, join(dir, 'logs'), tls);
-    // A paused process would not notice that this one has ended.
-    process.once('exit', () => {
-      for (const node of nodes) void node.kill();
-    });
-    for (const node of nodes) node.start();
-    await Promise.all(nodes.map((node) => node.ready()));
-    return cluster;
+    return new ChaosCluster(options, ca, network, plans);
   }
 
   get nodes(): readonly ChaosNode[] {
     return [...this.directors, ...this.workers];
   }
 
-  async client(id: string, transport: NonNullable<Options['transport']>): Promise<ClusterClient> {
-    const tls = await this.tls('client', id);
-    const logger = pino({ base: { role: 'client', id } }, destination(join(this.logDir, `${id}.log`)));
+  /** Where the directors serve etcd clients. */
+  get etcdAddresses(): string[] {
+    return this.directors.map(({ plan }) => String((plan.options as DirectorOptions).etcd));
+  }
+
+  /**
+   * Resolves when all nodes are ready.
+   *
+   * @param isGrown whether the cluster begins with one director, to which the others are added
+   */
+  async start(isGrown: boolean): Promise<void> {
+    const { directors, workers, nodes, foreign } = this;
+    // A paused process would not notice that this one has ended.
+    process.once('exit', () => {
+      for (const node of [...nodes, ...foreign]) void node.kill();
+    });
+    const peers = Object.fromEntries(directors.map(({ id, address }) => [id, address]));
+    for (const director of directors) director.formation = { peers };
+    for (const node of isGrown ? workers : nodes) node.start();
+    if (isGrown) await this.operator.growFrom(directors[0] as ChaosNode);
+    await Promise.all(nodes.map((node) => node.ready()));
+  }
+
+  /** Starts the only director of another cluster, with the same CA, on the ports of a stopped director. */
+  async startForeignDirector(stopped: ChaosNode, id: string): Promise<ChaosNode> {
+    const name = `foreign${this.foreign.length + 1}`;
+    const own = { id, tls: await tlsOf(this.ca, 'director', id), dataDir: join(this.options.dir, 'data', name) };
+    // That cluster begins elsewhere. At this address, its director would look like one that has lost its disk.
+    const elsewhere = await Director.start({ ...own, listen: '127.0.0.1:0', logger: pino({ level: 'silent' }) });
+    await elsewhere.close();
+    // An etcd client cannot tell clusters apart.
+    const options = { ...stopped.plan.options, ...own, etcd: undefined };
+    const director = this.nodeOf({ ...stopped.plan, id, options }, name);
+    this.foreign.push(director);
+    director.start();
+    await director.ready();
+    return director;
+  }
+
+  async client(id: string): Promise<ClusterClient> {
+    const [port = 0] = await freePorts('127.0.0.1', 1);
     const client = await ClusterClient.connect({
-      directors: this.addresses,
-      tls,
-      transport,
+      ...(await this.clientOptions(id)),
+      directors: this.configuredAddresses,
+      listen: this.network.addClient(id, port),
       connectTimeoutMs: 60_000,
-      logger,
     });
     this.clients.push(client);
     return client;
+  }
+
+  /** A new client that knows only this address. The caller closes it. */
+  async directorClient(address: string): Promise<DirectorClient> {
+    return await connectDirectors({ ...(await this.clientOptions('newcomer')), directors: [address] });
   }
 
   /** Resolves to false if a client has not closed in time. */
@@ -126,20 +146,34 @@ export class ChaosCluster {
 
   async close(): Promise<void> {
     await this.closeClients();
-    await Promise.all(this.nodes.map((node) => node.kill()));
+    await Promise.all([...this.nodes, ...this.foreign].map((node) => node.kill()));
     await this.network.close();
+  }
+
+  private nodeOf(plan: NodePlan, logName: string): ChaosNode {
+    return new ChaosNode(plan, join(this.options.dir, 'logs', `${logName}.log`), this.options.onWrong);
+  }
+
+  private async clientOptions(id: string) {
+    const { dir, transport } = this.options;
+    return {
+      tls: await tlsOf(this.ca, 'client', id),
+      transport: transportOptions(transport, this.clients.length),
+      logger: pino({ base: { role: 'client', id } }, destination(join(dir, 'logs', `${id}.log`))),
+    };
   }
 }
 
-interface Place {
-  readonly listen: string;
-  readonly bulkPort: number;
-  /** Through a proxy. */
-  readonly address: string;
-  readonly bulkProxyPort: number;
+async function tlsOf(
+  ca: DevelopmentCa,
+  role: NodePlan['role'] | 'client',
+  id: string,
+): Promise<DirectorOptions['tls']> {
+  const { certPem, keyPem } = await ca.issue({ role, id });
+  return { ca: ca.certPem, cert: certPem, key: keyPem };
 }
 
-function idsOf(prefix: string, count: number): string[] {
+export function idsOf(prefix: string, count: number): string[] {
   return Array.from({ length: count }, (_, index) => `${prefix}${index + 1}`);
 }
 

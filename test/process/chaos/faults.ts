@@ -191,7 +191,7 @@ async function cutPower(directors: readonly ChaosNode[], random: Prng): Promise<
   for (const { dataDir, hasLyingDisk } of directors) losePower(dataDir, hasLyingDisk ? undefined : random);
 }
 
-function pick<T>(items: readonly T[], random: Prng): T {
+export function pick<T>(items: readonly T[], random: Prng): T {
   return items[random.int(items.length)] as T;
 }
 

@@ -1,10 +1,12 @@
 /**
  * `npm run chaos -- [--seed S] [--minutes M] [--faults KIND,...] [--transport NAME] [--json]`: a cluster of real
  * processes under faults. Each selected kind is applied at least once, even if that takes longer than M minutes.
+ * The kind `storm` stands for all faults that are no incidents.
  * Exits with 1 when a guarantee was violated, and prints how to reproduce the run.
  */
 import { parseArgs } from 'node:util';
 import { FAULT_KINDS, type FaultKind } from './faults.js';
+import { directorsNeededFor, INCIDENT_KINDS, type IncidentKind } from './incidents.js';
 import { runChaos } from './run-chaos.js';
 import { TRANSPORTS } from './transports.js';
 
@@ -14,7 +16,7 @@ const { values } = parseArgs({
     minutes: { type: 'string', default: '2' },
     directors: { type: 'string', default: '3' },
     workers: { type: 'string', default: '2' },
-    faults: { type: 'string', default: FAULT_KINDS.join(',') },
+    faults: { type: 'string' },
     transport: { type: 'string', default: 'auto' },
     json: { type: 'boolean', default: false },
   },
@@ -26,10 +28,13 @@ if (!(Number(minutes) > 0) || !(Number(directors) >= 1) || !(Number(workers) >= 
   process.stderr.write('chaos: --minutes, --directors and --workers are numbers above 0\n');
   process.exit(2);
 }
-const kinds = values.faults.split(',') as FaultKind[];
-const unknown = kinds.find((kind) => !FAULT_KINDS.includes(kind));
+const possible = [...FAULT_KINDS, ...INCIDENT_KINDS].filter((kind) => directorsNeededFor(kind) <= Number(directors));
+const named = values.faults?.split(',') ?? possible;
+const kinds = named.flatMap((kind) => (kind === 'storm' ? FAULT_KINDS : kind)) as (FaultKind | IncidentKind)[];
+const unknown = kinds.find((kind) => !possible.includes(kind));
 if (unknown !== undefined) {
-  process.stderr.write(`chaos: there is no fault ${unknown}; there are ${FAULT_KINDS.join(', ')}\n`);
+  const known = `there are storm, ${possible.join(', ')}`;
+  process.stderr.write(`chaos: there is no fault ${unknown} for ${directors} directors; ${known}\n`);
   process.exit(2);
 }
 const transport = TRANSPORTS.find((name) => name === values.transport);
@@ -52,7 +57,7 @@ const report = await runChaos({
   onProgress: print,
 });
 const { rounds, faults, operations, calls, locks, failures, undecided, writeAfterMs, backAfterMs, lostMs } = report;
-const { tcpChunks, violation, dir } = report;
+const { actorCalls, jobs, tcpChunks, violation, dir } = report;
 const listed = (counts: Readonly<Record<string, number>>): string =>
   Object.entries(counts)
     .sort(([, a], [, b]) => b - a)
@@ -67,10 +72,10 @@ if (json) process.stdout.write(`${JSON.stringify(report, undefined, 2)}\n`);
 if (violation !== undefined) {
   print(violation);
   print(`logs and data are in ${dir}`);
-  const rest = `--directors ${directors} --workers ${workers} --faults ${values.faults} --transport ${transport}`;
+  const rest = `--directors ${directors} --workers ${workers} --faults ${named.join()} --transport ${transport}`;
   print(`repeat it with: npm run chaos -- --seed '${seed}' --minutes ${minutes} ${rest}`);
 }
 const sumOf = (counts: Readonly<Record<string, number>>): number => Object.values(counts).reduce((a, b) => a + b, 0);
-const used = `${operations} operations, ${calls} calls and ${locks} locks, ${sumOf(failures)} failed, ${undecided} keys undecided`;
+const used = `${operations} operations, ${calls} calls, ${actorCalls} actor calls, ${jobs} jobs and ${locks} locks, ${sumOf(failures)} failed, ${undecided} keys undecided`;
 print(`${violation === undefined ? 'ok' : 'FAILED'}: ${rounds} rounds, ${sumOf(faults)} faults, ${used}`);
 process.exit(violation === undefined ? 0 : 1);

@@ -21,6 +21,9 @@ export class Network {
   private readonly proxies: UdpProxy[] = [];
   private readonly tcpProxies: TcpProxy[] = [];
   private readonly hosts = new Map<string, string>();
+  private readonly clients = new Set<string>();
+  /** Single paths that are cut, each by the names of its two ends. */
+  private readonly cuts = new Set<readonly string[]>();
   private readonly seed: string;
   private readonly transport: ChaosTransport | undefined;
 
@@ -44,6 +47,22 @@ export class Network {
     return host;
   }
 
+  /** Returns the address on which a client has to listen, so that `cutPaths` can tell it from the other clients. */
+  addClient(name: string, port: number): string {
+    this.clients.add(name);
+    this.owners.set(port, name);
+    return `${this.addHost(name)}:${port}`;
+  }
+
+  /** Cuts the paths between one node and some nodes or single clients. Returns a callback that heals them. */
+  cutPaths(node: string, others: readonly string[]): () => void {
+    const cuts = others.map((other) => [node, other]);
+    for (const cut of cuts) this.cuts.add(cut);
+    return () => {
+      for (const cut of cuts) this.cuts.delete(cut);
+    };
+  }
+
   /** Returns the port of 127.0.0.1 through which others reach the socket of `node` at `port`. */
   async add(node: string, port: number, host = '127.0.0.1', proxyPort = 0): Promise<number> {
     const { transport } = this;
@@ -54,7 +73,9 @@ export class Network {
       direction === 'toTarget' ? this.pathOf(other, node, isTcp) : this.pathOf(node, other, isTcp);
     this.owners.set(target.port, node);
     const udpPath = (client: SocketAddress, direction: ProxyDirection) =>
-      transport === 'tcp' ? { lossRate: 1 } : between(this.owners.get(client.port), direction, false);
+      transport === 'tcp'
+        ? { lossRate: 1 }
+        : between(this.owners.get(client.port) ?? this.hosts.get(client.host), direction, false);
     const proxy = await UdpProxy.start({ listen, target, seed, pathOf: udpPath, hasExactDelays: false });
     this.proxies.push(proxy);
     if (!usesTcp(transport)) return proxy.address.port;
@@ -70,7 +91,11 @@ export class Network {
   }
 
   private pathOf(from: string, to: string, isTcp: boolean): Partial<ProxyPath> | undefined {
-    const faults = [...this.faults].filter((fault) => fault.affects(from, to) && !(isTcp && fault.isUdpOnly === true));
+    for (const cut of this.cuts) if (from !== to && cut.includes(from) && cut.includes(to)) return { lossRate: 1 };
+    const [sender = '', receiver = ''] = [from, to].map((name) => (this.clients.has(name) ? CLIENTS : name));
+    const faults = [...this.faults].filter(
+      (fault) => fault.affects(sender, receiver) && !(isTcp && fault.isUdpOnly === true),
+    );
     const paths = faults.map(({ path }) => path);
     if (paths.length < 2) return paths[0];
     // A cut takes precedence over any other fault of the link.

@@ -15,7 +15,7 @@ import { type NodeOptions, type NodeRuntime, openNode } from '../../../src/node/
 import { checkOptions as checkWorker } from '../../../src/worker/options.js';
 import { Worker } from '../../../src/worker/worker.js';
 import { TestDisk } from './disk/test-disk.js';
-import { jobsService } from './use/jobs.js';
+import { workerServices } from './use/services.js';
 
 /** What the process runs. */
 export interface NodePlan {
@@ -23,10 +23,10 @@ export interface NodePlan {
   readonly id: string;
   /** The port through which others reach the node's socket for bulk traffic. */
   readonly bulkProxyPort: number;
-  readonly options: DirectorOptions | Omit<WorkerOptions, 'services'>;
+  readonly options: DirectorOptions | Omit<WorkerOptions, 'services' | 'join'>;
   /** How many bytes the files of a director may still grow by. */
   readonly freeBytes?: number | undefined;
-  /** The file to which a worker writes the calls that it executes. */
+  /** The file to which a worker writes the calls and jobs that it executes. */
   readonly executedFile: string;
 }
 
@@ -45,7 +45,10 @@ export type Question =
 export interface DirectorState {
   readonly appliedIndex: number;
   readonly hash: string;
+  readonly isLeader: boolean;
   readonly workers: readonly string[];
+  /** How many clients follow its list of workers. */
+  readonly watchers: number;
 }
 
 const plan = JSON.parse(process.argv[2] ?? '') as NodePlan;
@@ -72,7 +75,7 @@ async function startDirector(): Promise<Director> {
 async function startWorker(): Promise<Worker> {
   const executed = openSync(plan.executedFile, 'a');
   // Written synchronously, so that it survives a crash.
-  const services = [jobsService((call) => writeSync(executed, `${call}\n`))];
+  const services = workerServices((what) => writeSync(executed, `${what}\n`));
   const checked = checkWorker({ ...(plan.options as WorkerOptions), services, logger });
   const worker = Worker.assemble(checked, await openSockets(checked.node));
   await worker.ready(Number.POSITIVE_INFINITY);
@@ -104,7 +107,13 @@ function answer(director: Director, question: Question): DirectorState | 'done' 
     disk?.setFreeSpace(question.bytes);
     return 'done';
   }
-  return { ...director.metadataHash(), workers: director.workers().map((worker) => worker.id) };
+  const { groups, registry } = director.status();
+  return {
+    ...director.metadataHash(),
+    isLeader: groups[0]?.role === 'leader',
+    workers: director.workers().map((worker) => worker.id),
+    watchers: registry.watchers,
+  };
 }
 
 const flags = { certs: '', logLevel: 'info', watchdog: 10, drainTimeout: 10_000, exitWithParent: true };

@@ -1,9 +1,11 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
-import { openSync } from 'node:fs';
+import { openSync, rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import type { DirectorOptions } from '../../../src/index.js';
 import { threadsOf } from '../../support/processes.js';
-import type { NodePlan, Question, Ready } from './node-process.js';
+import { imageOf } from './disk/durable-image.js';
+import type { DirectorState, NodePlan, Question, Ready } from './node-process.js';
 
 /** A director or worker process into which faults can be injected. It is restarted when it exits on its own. */
 export class ChaosNode {
@@ -11,6 +13,8 @@ export class ChaosNode {
   readonly role: NodePlan['role'];
   isReady = false;
   hasLyingDisk = false;
+  /** The options with which it finds its cluster. Without any, a director with an empty data directory bootstraps alone. */
+  formation: Pick<DirectorOptions, 'peers' | 'join'> = {};
   /** When its processes were killed or terminated, by `performance.now()`. */
   readonly stoppedMs: number[] = [];
   /**
@@ -20,7 +24,7 @@ export class ChaosNode {
   drainedInstances: readonly string[] = [];
   /** The instances of a worker's processes, the latest at the end. */
   readonly instances: string[] = [];
-  private plan: NodePlan;
+  plan: NodePlan;
   private readonly logFile: string;
   private readonly onWrong: (message: string) => void;
   private child: ChildProcess | undefined;
@@ -44,10 +48,18 @@ export class ChaosNode {
     return this.child?.pid;
   }
 
+  /** Where others reach it, through its proxy. */
+  get address(): string {
+    return String(this.plan.options.advertise);
+  }
+
+  /** Whether a director has the options of the one from which a cluster was grown. */
+  get isFirst(): boolean {
+    return Object.keys(this.formation).length === 0;
+  }
+
   start(): void {
-    const log = openSync(this.logFile, 'a');
-    const child = fork(PROGRAM, [JSON.stringify(this.plan)], { stdio: ['ignore', 'ignore', log, 'ipc'] });
-    this.child = child;
+    const child = this.launch();
     child.on('message', (message) => {
       const { type, instance } = message as Partial<Ready>;
       if (type !== 'ready' || this.child !== child) return;
@@ -65,6 +77,19 @@ export class ChaosNode {
       }
       setTimeout(() => this.child === child && this.start(), RESTART_MS);
     });
+  }
+
+  /** Starts a process that may reject its data directory, and is not restarted. Resolves when it has exited. */
+  async startInVain(): Promise<void> {
+    const child = this.launch();
+    const [code, signal] = await once(child, 'exit');
+    if (this.child === child && code !== 1)
+      this.onWrong(`${this.id} ended with ${signal ?? code}; see ${this.logFile}`);
+  }
+
+  /** Deletes the data directory of a stopped director. */
+  wipeDisk(): void {
+    for (const dir of [this.dataDir, imageOf(this.dataDir)]) rmSync(dir, { recursive: true, force: true });
   }
 
   /** Resolves when the process is ready, or has exited and may never be. */
@@ -133,8 +158,13 @@ export class ChaosNode {
     await this.ask({ type: 'lie' });
   }
 
+  /** The status of a director, or `undefined` if it exits first. */
+  state(): Promise<DirectorState | undefined> {
+    return this.ask({ type: 'state' });
+  }
+
   /** The reply of the process, or `undefined` if it exits first. Send one request at a time. */
-  async ask<Answer>(question: Question): Promise<Answer | undefined> {
+  private async ask<Answer>(question: Question): Promise<Answer | undefined> {
     const { child } = this;
     if (child === undefined || !child.connected) return undefined;
     const ending = new AbortController();
@@ -146,6 +176,13 @@ export class ChaosNode {
     } finally {
       ending.abort();
     }
+  }
+
+  private launch(): ChildProcess {
+    const log = openSync(this.logFile, 'a');
+    const plan = { ...this.plan, options: { ...this.plan.options, ...this.formation } };
+    this.child = fork(PROGRAM, [JSON.stringify(plan)], { stdio: ['ignore', 'ignore', log, 'ipc'] });
+    return this.child;
   }
 
   private release(): ChildProcess | undefined {

@@ -1,24 +1,21 @@
+import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Prng } from '../../../src/base/index.js';
-import type { ClusterClient } from '../../../src/index.js';
 import { isShed } from '../../../src/rpc/index.js';
-import { ChaosCluster } from './chaos-cluster.js';
+import { ChaosCluster, idsOf } from './chaos-cluster.js';
 import { isShedWithoutOverload, mayFailEarly, reachableWorker } from './early-failures.js';
 import { FAULT_KINDS, type FaultKind, Faults } from './faults.js';
 import { Health } from './health.js';
+import { INCIDENT_KINDS, type IncidentKind, Incidents } from './incidents.js';
 import { CLIENTS } from './network.js';
-import type { DirectorState } from './node-process.js';
 import { PatientClock } from './patient-clock.js';
 import { FaultSchedule } from './schedule.js';
-import { type ChaosTransport, transportOptions } from './transports.js';
-import { CallUse, type EndedCall, PATIENT_MS } from './use/calls.js';
+import type { ChaosTransport } from './transports.js';
+import { type EndedCall, PATIENT_MS } from './use/calls.js';
 import { EtcdUser } from './use/etcd-user.js';
-import { Failures } from './use/failures.js';
-import { KeyUse, type KeyUser, keyUserOf, PREFIX } from './use/keys.js';
-import { LockUse } from './use/locks.js';
-import { WatchUse } from './use/watches.js';
+import { type NamedClient, Workload } from './use/workload.js';
 
 export interface ChaosOptions {
   readonly seed: string;
@@ -31,8 +28,8 @@ export interface ChaosOptions {
   readonly etcdClients: number;
   /** Default: `auto`. */
   readonly transport?: ChaosTransport;
-  /** The run continues beyond `minutes` until each of these faults has been applied. Default: all kinds. */
-  readonly kinds?: readonly FaultKind[];
+  /** The run continues beyond `minutes` until each of these faults has been applied. */
+  readonly kinds: readonly (FaultKind | IncidentKind)[];
   /** The directors' disks report writes as durable when they are not. The run must detect that. */
   readonly hasLyingDisks?: boolean;
   /** Called periodically with the state of the run. */
@@ -43,11 +40,14 @@ export interface ChaosReport {
   readonly seed: string;
   readonly minutes: number;
   readonly rounds: number;
-  readonly faults: Readonly<Partial<Record<FaultKind, number>>>;
+  readonly faults: Readonly<Partial<Record<FaultKind | IncidentKind, number>>>;
   readonly operations: number;
   readonly calls: number;
   /** How often clients acquired the contended lock. */
   readonly locks: number;
+  /** The calls of actors, and the jobs, that succeeded. */
+  readonly actorCalls: number;
+  readonly jobs: number;
   /** Operations and calls that failed, by code. They may fail during a fault. */
   readonly failures: Readonly<Record<string, number>>;
   /** Keys whose history was too long to be checked completely. */
@@ -66,8 +66,8 @@ export interface ChaosReport {
 }
 
 /**
- * Runs a cluster of processes. In each round, clients use it while faults are injected. Then all faults end, the
- * cluster must recover promptly, and the clients' histories are checked.
+ * Runs a cluster of processes. In each round, clients use it during a storm of overlapping faults, or during one incident.
+ * Then all faults end, the cluster must recover promptly, and the clients' histories are checked.
  */
 export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   const dir = mkdtempSync(join(tmpdir(), 'flotilla-chaos-'));
@@ -87,20 +87,15 @@ class ChaosRun {
   private readonly random: Prng;
   private readonly clock = new PatientClock();
   private readonly health = new Health(this.clock);
-  private readonly failures = new Failures((message) => this.fail(message));
-  private readonly keys = new KeyUse(this.clock, this.failures, (message) => this.fail(message));
-  private readonly calls = new CallUse(this.clock, this.failures, (call) => this.callFailed(call));
-  private readonly locks = new LockUse(this.failures, (message) => this.fail(message));
-  private readonly watches = new WatchUse((message) => this.fail(message));
-  private readonly watching = new AbortController();
   private readonly failing = new AbortController();
   private readonly startedMs = performance.now();
   private cluster: ChaosCluster | undefined;
+  private etcdUsers: readonly EtcdUser[] = [];
   private rounds = 0;
+  /** What the current round does, for the report of a violation. */
+  private activity = 'the start';
   private writeAfterMs = 0;
   private backAfterMs = 0;
-  /** Stops the workload. */
-  private use = new AbortController();
   private useSinceMs = 0;
 
   constructor(options: ChaosOptions, dir: string) {
@@ -110,107 +105,130 @@ class ChaosRun {
   }
 
   async run(): Promise<ChaosReport> {
-    const { options, dir, random, health } = this;
-    const { directors, workers, seed, minutes, hasLyingDisks, kinds = FAULT_KINDS, transport = 'auto' } = options;
-    const onWrong = (message: string): void => this.fail(message);
-    const cluster = await ChaosCluster.start({ directors, workers, seed, transport, dir, onWrong });
+    const { options, dir, health } = this;
+    const { directors, workers, seed, kinds, transport = 'auto' } = options;
+    const fail = (message: string): void => this.fail(message);
+    const cluster = await ChaosCluster.prepare({ directors, workers, seed, transport, dir, onWrong: fail });
     this.cluster = cluster;
-    const names = Array.from({ length: options.clients }, (_, index) => `c${index + 1}`);
-    const clients = await Promise.all(names.map((name, at) => cluster.client(name, transportOptions(transport, at))));
-    // A watch could fail before a write shows what a lying disk has lost, and only the first violation is reported.
-    const watchers = hasLyingDisks ? [] : clients;
-    for (const [index, client] of watchers.entries()) {
-      this.watches.start(client, names[index] ?? '', PREFIX, this.watching.signal);
-    }
-    const etcdUsers = Array.from(
-      { length: options.etcdClients },
-      (_, index) => new EtcdUser(`e${index + 1}`, cluster.etcdAddresses),
-    );
-    if (hasLyingDisks) await Promise.all(cluster.directors.map((director) => director.makeDiskLie()));
+    await cluster.start(kinds.includes('wipe-first'));
+    const workload = await this.openWorkload(cluster);
     const faults = new Faults(cluster, health);
-    const schedule = new FaultSchedule(kinds, faults, random.fork('faults'));
-    const looking = setInterval(() => this.lookForLostWrites(), LOOK_MS);
-    const progress = setInterval(() => options.onProgress(this.progress(faults)), PROGRESS_MS);
-    // On a busy machine the start may take longer than a short run.
-    const endMs = performance.now() + minutes * 60_000;
-    try {
-      while (this.violation === undefined && (performance.now() < endMs || !schedule.hasAppliedAll)) {
-        this.rounds += 1;
-        this.use = new AbortController();
-        this.useSinceMs = this.clock.nowMs;
-        for (const [index, client] of clients.entries()) {
-          const name = names[index] ?? '';
-          this.startKeyUse(keyUserOf(client, name));
-          if (workers > 0) this.repeat(`${name} calls`, (own) => this.calls.use(client, own));
-          this.repeat(`${name} locks`, (own) => this.locks.use(client, own));
-        }
-        for (const user of etcdUsers) this.startKeyUse(user);
-        if (this.rounds === 1) await this.demandSuccesses();
-        const stormMs = Math.max(STORM_MS_MIN, endMs - performance.now() - CALM_MS);
-        await schedule.storm(this.rounds, stormMs, this.failing.signal);
-        await this.recover(faults, clients);
-        await this.check(clients[0] as ClusterClient);
-        health.clear();
-      }
-    } finally {
-      clearInterval(progress);
-      clearInterval(looking);
-      this.use.abort();
-      this.watching.abort();
-      for (const user of etcdUsers) user.close();
-    }
+    const scene = { cluster, health, workload, fail, demand: this.demand.bind(this, BACK_MS) };
+    const incidents = new Incidents(
+      scene,
+      INCIDENT_KINDS.filter((kind) => kinds.includes(kind)),
+    );
+    const parts = { cluster, workload, faults, incidents };
+    const looking = setInterval(() => this.lookForLostWrites(workload), LOOK_MS);
+    const progress = setInterval(() => options.onProgress(this.progress(parts)), PROGRESS_MS);
+    // A violation ends the run immediately, because a repair may then never end.
+    const playing = this.play(parts).catch((error: unknown) => this.fail(String(error)));
+    await Promise.race([playing, once(this.failing.signal, 'abort')]);
+    clearInterval(progress);
+    clearInterval(looking);
+    const report = this.report(parts);
+    workload.close();
     if (!(await cluster.closeClients())) this.fail('a client hangs in close()');
-    return this.report(faults, cluster);
+    return { ...report, violation: this.violation, dir: this.violation === undefined ? undefined : dir };
   }
 
-  private report(faults: Faults, { network }: ChaosCluster): ChaosReport {
+  async close(): Promise<void> {
+    this.clock.stop();
+    for (const user of this.etcdUsers) user.close();
+    await this.cluster?.close();
+  }
+
+  private async openWorkload(cluster: ChaosCluster): Promise<Workload> {
+    const { clients: clientCount, etcdClients } = this.options;
+    const operator = await cluster.client('operator');
+    await operator.admin.setAccess('worker:*', ACTOR_PERMISSIONS);
+    const clients: NamedClient[] = [];
+    for (const name of idsOf('c', clientCount)) clients.push({ name, client: await cluster.client(name) });
+    this.etcdUsers = idsOf('e', etcdClients).map((name) => new EtcdUser(name, cluster.etcdAddresses));
+    return new Workload({
+      clients,
+      etcdUsers: this.etcdUsers,
+      operator,
+      executedFiles: cluster.workers.map(({ plan }) => plan.executedFile),
+      clock: this.clock,
+      onWrong: (message) => this.fail(message),
+      onCallFailed: (call) => this.callFailed(call),
+      demand: (what, isSo) => this.demand(BACK_MS, what, isSo),
+    });
+  }
+
+  /** Alternates between storms and incidents, until the time is over and every kind has occurred. */
+  private async play(parts: Parts): Promise<void> {
+    const { cluster, workload, faults, incidents } = parts;
+    const { kinds, minutes, hasLyingDisks } = this.options;
+    const stormKinds = FAULT_KINDS.filter((kind) => kinds.includes(kind));
+    const schedule = new FaultSchedule(stormKinds, faults, this.random.fork('faults'));
+    // A watch could fail before a write shows what a lying disk has lost, and only the first violation is reported.
+    if (hasLyingDisks) await Promise.all(cluster.directors.map((director) => director.makeDiskLie()));
+    else await workload.startWatches();
+    // On a busy machine the start may take longer than a short run.
+    const endMs = performance.now() + minutes * 60_000;
+    const hasTime = (): boolean => performance.now() < endMs;
+    const hasStorm = (): boolean => !schedule.hasAppliedAll || (hasTime() && stormKinds.length > 0);
+    const hasIncident = (): boolean => !incidents.hasAppliedAll || (hasTime() && incidents.canApply);
+    while (hasStorm() || hasIncident()) {
+      if (hasStorm()) {
+        await this.playRound(parts, 'a storm', CALM_MS, () => {
+          const stormMs = Math.max(STORM_MS_MIN, endMs - performance.now() - CALM_MS);
+          return schedule.storm(this.rounds, stormMs, this.failing.signal);
+        });
+      }
+      if (hasIncident()) {
+        const random = this.random.fork(`incident ${this.rounds}`);
+        const kind = incidents.draw(random);
+        await this.playRound(parts, kind, 0, () => incidents.apply(kind, random));
+      }
+    }
+    // Not after each round, because the jobs of a killed worker wait for the end of their lease.
+    await this.demand(JOBS_MS, 'all jobs end', () => workload.haveJobsEnded());
+    await workload.check();
+  }
+
+  private async playRound(parts: Parts, activity: string, calmMs: number, harm: () => Promise<void>): Promise<void> {
+    const { workload } = parts;
+    this.rounds += 1;
+    this.activity = activity;
+    this.useSinceMs = this.clock.nowMs;
+    workload.start(this.random.fork(`use ${this.rounds}`));
+    if (this.rounds === 1) await workload.demandService();
+    await harm();
+    await this.recover(parts);
+    await Promise.all([pause(calmMs), workload.demandService()]);
+    await this.check(parts);
+    this.health.clear();
+  }
+
+  private report({ cluster, workload, faults, incidents }: Parts): Omit<ChaosReport, 'violation' | 'dir'> {
     const { seed, minutes } = this.options;
     return {
       seed,
       minutes,
       rounds: this.rounds,
-      faults: Object.fromEntries(faults.counts),
-      operations: this.keys.begun,
-      calls: this.calls.begun,
-      locks: this.locks.acquired,
-      failures: Object.fromEntries(this.failures.counts),
-      undecided: this.keys.undecided,
+      faults: Object.fromEntries([...faults.counts, ...incidents.counts]),
+      operations: workload.keys.begun,
+      calls: workload.calls.begun,
+      locks: workload.locks.acquired,
+      actorCalls: workload.actors.succeeded,
+      jobs: workload.jobs.succeeded,
+      failures: Object.fromEntries(workload.failures.counts),
+      undecided: workload.keys.undecided.size,
       writeAfterMs: Math.round(this.writeAfterMs),
       backAfterMs: Math.round(this.backAfterMs),
       lostMs: Math.round(this.clock.lostMs),
-      tcpChunks: network.tcpChunks,
-      violation: this.violation,
-      dir: this.violation === undefined ? undefined : this.dir,
+      tcpChunks: cluster.network.tcpChunks,
     };
-  }
-
-  async close(): Promise<void> {
-    this.clock.stop();
-    await this.cluster?.close();
   }
 
   private fail(message: string): void {
     const seconds = ((performance.now() - this.startedMs) / 1_000).toFixed(1);
-    this.violation ??= `after ${seconds} s, in round ${this.rounds}: ${message}`;
+    const time = new Date().toISOString();
+    this.violation ??= `after ${seconds} s, at ${time}, in round ${this.rounds} (${this.activity}): ${message}`;
     this.failing.abort();
-  }
-
-  private startKeyUse(user: KeyUser): void {
-    this.repeat(`${user.name} keys`, (own) => this.keys.use(user, own));
-  }
-
-  /** Runs an action in a loop until `use` is aborted. */
-  private repeat(what: string, act: (random: Prng) => Promise<void>): void {
-    const { signal } = this.use;
-    const random = this.random.fork(`${what} ${this.rounds}`);
-    const next = (): void => {
-      setTimeout(() => {
-        if (signal.aborted) return;
-        next();
-        void act(random);
-      }, random.float() * PAUSE_MS);
-    };
-    next();
   }
 
   /**
@@ -257,9 +275,9 @@ class ChaosRun {
   }
 
   /** A majority that is healthy and connected to the clients accepts writes, whatever happens to the others. */
-  private lookForLostWrites(): void {
-    const sinceMs = Math.max(this.majoritySinceMs(), this.keys.lastWriteMs.flotilla, this.useSinceMs);
-    if (this.use.signal.aborted || sinceMs > this.clock.nowMs - WRITE_MS) return;
+  private lookForLostWrites({ keys, isRunning }: Workload): void {
+    const sinceMs = Math.max(this.majoritySinceMs(), keys.lastWriteMs.flotilla, this.useSinceMs);
+    if (!isRunning || sinceMs > this.clock.nowMs - WRITE_MS) return;
     this.fail(`the clients and a majority were well and connected, but nothing was written for ${WRITE_MS} ms`);
   }
 
@@ -271,79 +289,69 @@ class ChaosRun {
   }
 
   /** Ends all faults. The cluster must recover promptly. */
-  private async recover(faults: Faults, clients: readonly ClusterClient[]): Promise<void> {
-    const { directors = [], workers = [], nodes = [] } = this.cluster ?? {};
+  private async recover({ cluster, workload, faults }: Parts): Promise<void> {
+    const { directors, workers, nodes } = cluster;
     const healedMs = this.clock.nowMs;
     const healing = faults.heal();
-    const { lastWriteMs } = this.keys;
+    const { lastWriteMs } = workload.keys;
     await this.demand(WRITE_MS, 'a write succeeds', () => lastWriteMs.flotilla > healedMs);
     this.writeAfterMs = Math.max(this.writeAfterMs, lastWriteMs.flotilla - healedMs);
     if (this.options.etcdClients > 0) {
       await this.demand(WRITE_MS, 'a client of etcd writes', () => lastWriteMs.etcd > healedMs);
     }
     await this.demand(BACK_MS, 'all processes serve', () => nodes.every((node) => node.isReady));
-    if (this.violation === undefined) await healing;
+    await healing;
     await this.demand(BACK_MS, 'all clients know all workers', () =>
-      clients.every((client) => client.workers().length === workers.length),
+      workload.clients.every(({ client }) => client.workers().length === workers.length),
     );
     await this.demand(BACK_MS, 'all directors know all workers', async () => {
-      const states = await Promise.all(directors.map((director) => director.ask<DirectorState>({ type: 'state' })));
+      const states = await Promise.all(directors.map((director) => director.state()));
       return states.every((state) => state?.workers.length === workers.length);
     });
     this.backAfterMs = Math.max(this.backAfterMs, this.clock.nowMs - healedMs);
-    if (this.violation === undefined) await Promise.all([pause(CALM_MS), this.demandSuccesses()]);
   }
 
-  /** A history in which nothing succeeds would pass every check, and leave the faults nothing to destroy. */
-  private async demandSuccesses(): Promise<void> {
-    const { keys, calls } = this;
-    const operationsMin = keys.succeeded + SUCCESSES_MIN;
-    const callsMin = calls.succeeded + SUCCESSES_MIN;
-    await this.demand(BACK_MS, `${SUCCESSES_MIN} operations succeed`, () => keys.succeeded >= operationsMin);
-    if (this.options.workers === 0) return;
-    await this.demand(BACK_MS, `${SUCCESSES_MIN} calls succeed`, () => calls.succeeded >= callsMin);
-  }
-
-  private async check(client: ClusterClient): Promise<void> {
-    const { keys, calls, watches } = this;
-    this.use.abort();
+  private async check({ cluster, workload }: Parts): Promise<void> {
+    const { keys, calls } = workload;
+    workload.stop();
     await this.demand(
       LAST_MS,
       'every operation and call has ended',
       () => keys.pendingCount + calls.pendingCount === 0,
     );
-    if (this.violation !== undefined) return;
-    await this.demand(BACK_MS, 'all watches have told the last change', () => watches.hasTold(keys.lastRevision));
-    const wrong = watches.check() ?? (await keys.check(client)) ?? calls.check(this.executedFiles());
-    if (wrong !== undefined) this.fail(wrong);
+    await workload.check();
     let hashes = new Set<string>();
     await this.demand(BACK_MS, 'all directors have applied the same log', async () => {
-      const { directors = [] } = this.cluster ?? {};
-      const states = await Promise.all(directors.map((director) => director.ask<DirectorState>({ type: 'state' })));
+      const states = await Promise.all(cluster.directors.map((director) => director.state()));
       hashes = new Set(states.map((state) => state?.hash ?? ''));
       return new Set(states.map((state) => state?.appliedIndex)).size === 1;
     });
     if (hashes.size > 1) this.fail('the directors have different metadata after the same log');
   }
 
-  private executedFiles(): string[] {
-    return (this.cluster?.workers ?? []).map(({ id }) => join(this.dir, 'executed', id));
-  }
-
+  /** Waits for a condition. @throws once the run has failed, for this or any other reason */
   private async demand(maxMs: number, what: string, isSo: () => boolean | Promise<boolean>): Promise<void> {
     const endMs = this.clock.nowMs + maxMs;
     while (this.violation === undefined && !(await isSo())) {
-      if (this.clock.nowMs > endMs) this.fail(`all faults have ended, but not within ${maxMs} ms: ${what}`);
+      if (this.clock.nowMs > endMs) this.fail(`no fault prevents it, but not within ${maxMs} ms: ${what}`);
       await pause(LOOK_MS);
     }
+    this.failing.signal.throwIfAborted();
   }
 
-  private progress(faults: Faults): string {
+  private progress({ workload, faults }: Parts): string {
     const seconds = Math.round((performance.now() - this.startedMs) / 1_000);
-    const { keys, calls } = this;
-    const used = `${keys.begun} operations, ${calls.begun} calls, ${this.failures.total} of them failed`;
-    return `${seconds} s: round ${this.rounds}, ${faults.total} faults, ${used}`;
+    const { keys, calls, failures } = workload;
+    const used = `${keys.begun} operations, ${calls.begun} calls, ${failures.total} of them failed`;
+    return `${seconds} s: round ${this.rounds} (${this.activity}), ${faults.total} faults in storms, ${used}`;
   }
+}
+
+interface Parts {
+  readonly cluster: ChaosCluster;
+  readonly workload: Workload;
+  readonly faults: Faults;
+  readonly incidents: Incidents;
 }
 
 /** All sets of more than half of the directors. */
@@ -361,12 +369,9 @@ function pause(ms: number): Promise<void> {
 /** Deadlines travel in whole milliseconds, and timers are rounded. */
 const TIMER_SLACK_MS = 50;
 const STORM_MS_MIN = 5_000;
-const SUCCESSES_MIN = 100;
 const CALM_MS = 3_000;
 const PROGRESS_MS = 10_000;
 const LOOK_MS = 50;
-/** The mean time between a client's operations is half of this, so three clients make about 100 per second. */
-const PAUSE_MS = 120;
 /** The time in which everything settles after a fault, on a busy machine. */
 const SETTLED_MS = 12_000;
 /** Three election timeouts and a handshake, on a busy machine. */
@@ -375,3 +380,6 @@ const BACK_MS = 30_000;
 /** The longest timeout, plus a margin. */
 const LAST_MS = PATIENT_MS + 10_000;
 const SHED_SLACK_MS = 1_000;
+/** A job's lease, the leader's margin, and a new attempt. */
+const JOBS_MS = 45_000;
+const ACTOR_PERMISSIONS = ['read', 'write', 'watch'].map((verb) => `${verb}:flotilla/actors/list/*`);

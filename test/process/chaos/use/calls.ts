@@ -1,10 +1,10 @@
-import { readFileSync } from 'node:fs';
 import type { Prng } from '../../../../src/base/index.js';
 import type { ClusterClient, RpcError } from '../../../../src/index.js';
 import { OverloadWitness } from '../../../support/overload-witness.js';
 import type { PatientClock } from '../patient-clock.js';
+import { countExecutions } from './executions.js';
 import type { Failures } from './failures.js';
-import { Jobs } from './jobs.js';
+import { Calls } from './services.js';
 
 /** A call that has ended. */
 export interface EndedCall {
@@ -46,23 +46,24 @@ export class CallUse {
   /** Makes one random call. It never rejects. */
   async use(client: ClusterClient, random: Prng): Promise<void> {
     this.begun += 1;
-    const job = { id: this.begun, workMs: random.float() ** 4 * 300, padding: random.chance(0.05) ? LARGE : SMALL };
+    const work = { id: this.begun, workMs: random.float() ** 4 * 300, padding: random.chance(0.05) ? LARGE : SMALL };
     const method = (['read', 'read', 'write', 'count'] as const)[random.int(4)] ?? 'read';
     const timeoutMs = random.chance(0.2) ? PATIENT_MS : 200 + random.float() ** 2 * 8_000;
-    const call = { id: job.id, method, startedMs: this.clock.nowMs, timeoutMs };
-    const jobs = client.service(Jobs);
+    const call = { id: work.id, method, startedMs: this.clock.nowMs, timeoutMs };
+    const calls = client.service(Calls);
     const numbers: number[] = [];
     const endMs = performance.now() + timeoutMs;
     const activeAtStart = activeInstances(client);
     const knownInstances = [...new Set([...(this.known.get(client) ?? []), ...activeAtStart])];
     this.known.set(client, knownInstances);
-    const witnessed = this.witness.begin(timeoutMs, job.workMs);
+    const witnessed = this.witness.begin(timeoutMs, work.workMs);
     this.pendingCount += 1;
     try {
-      if (method !== 'count') await jobs[method](job, { timeoutMs });
+      if (method !== 'count') await calls[method](work, { timeoutMs });
       else {
-        for await (const { number } of jobs.count(job, { timeoutMs })) numbers.push(number);
-        if (numbers.join() !== '1,2,3,4,5') throw new Error(`the stream ${job.id} brought ${numbers.join()} and ended`);
+        for await (const { number } of calls.count(work, { timeoutMs })) numbers.push(number);
+        if (numbers.join() !== '1,2,3,4,5')
+          throw new Error(`the stream ${work.id} brought ${numbers.join()} and ended`);
       }
       this.succeeded += 1;
       this.ended.push(call);
@@ -89,14 +90,9 @@ export class CallUse {
    * Returns the violations.
    */
   check(executedFiles: readonly string[]): string | undefined {
-    const executed = new Map<number, number>();
-    for (const file of executedFiles) {
-      for (const line of readFileSync(file, 'utf8').split('\n')) {
-        executed.set(Number(line), (executed.get(Number(line)) ?? 0) + 1);
-      }
-    }
+    const executed = countExecutions(executedFiles);
     for (const { id, method, error } of this.ended) {
-      const times = executed.get(id) ?? 0;
+      const times = executed.get(`call ${id}`) ?? 0;
       const said = error === undefined ? 'it succeeded' : `${error.reason}: ${error.message}`;
       if (times > 0 && error?.maybeExecuted === false) {
         return `the call ${id} (${method}) was executed, but its error says that it was not: ${said}`;

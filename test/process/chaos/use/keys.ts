@@ -1,10 +1,11 @@
 import type { Prng } from '../../../../src/base/index.js';
 import type { ClusterClient } from '../../../../src/index.js';
-import { checkKvHistory } from '../../../../src/testing/index.js';
+import { checkKvHistory, type KvOperation } from '../../../../src/testing/index.js';
 import { type KvAnswer, KvHistory } from '../../../support/kv-history.js';
 import { drawKvInput, executeKvInput, type KvCall } from '../../../support/kv-use.js';
 import type { PatientClock } from '../patient-clock.js';
 import type { Failures } from './failures.js';
+import { readKeys } from './watches.js';
 
 /** A client that reads and writes keys. */
 export interface KeyUser {
@@ -31,7 +32,12 @@ export class KeyUse {
   /** The last revision at which a key was certainly changed. */
   lastRevision = 0;
   /** Keys for which the search for a valid order took too long. */
-  undecided = 0;
+  readonly undecided = new Set<string>();
+  /** The highest revision in any reply, and the highest one that former histories have shown. */
+  private seenRevision = 0;
+  private formerRevision = 0;
+  /** The keys of former histories, which nobody changes. */
+  private restored: Restored = { values: new Map(), unsettled: new Set() };
   private readonly chapters: Chapter[] = [];
   /** The clients and the keys on which they have a pending operation. */
   private readonly waiting = new Set<string>();
@@ -61,12 +67,16 @@ export class KeyUse {
     const operation = { client: name, key, input, invokedAt: performance.now(), isAlive: () => true };
     const pending = chapter.history.begin(operation);
     const timeoutMs = 300 + random.float() ** 2 * 8_000;
-    const acknowledgedRevision = this.lastRevision;
+    const { lastRevision: acknowledgedRevision, formerRevision } = this;
     try {
       const answer = await user.execute(random, { key, input, timeoutMs });
       chapter.history.end(pending, answer, performance.now());
       this.succeeded += 1;
       const { output, revision } = answer;
+      this.seenRevision = Math.max(this.seenRevision, revision);
+      if (formerRevision > 0 && revision <= formerRevision) {
+        this.onWrong(`${name} was told revision ${revision}, although a former history had reached ${formerRevision}`);
+      }
       if (output.type === 'got') chapter.known.set(key, output.value);
       else {
         this.lastWriteMs[system] = this.clock.nowMs;
@@ -86,29 +96,46 @@ export class KeyUse {
   }
 
   get pendingCount(): number {
-    return this.chapters.reduce((sum, { history }) => sum + history.pendingCount, 0);
+    return this.waiting.size;
   }
 
-  /** Reads all keys once more and checks all histories. No operation may be in flight. Returns the violations. */
+  /** Checks the operations of the history that has ended, and continues with new keys. Returns the violations. */
+  beginHistory(restored: ReadonlyMap<string, string>): Promise<string | undefined> {
+    const chapters = this.chapters.splice(0);
+    const unsettled = chapters.flatMap(({ history }) => history.waiting).filter(({ input }) => input.type !== 'get');
+    this.restored = { values: restored, unsettled: new Set(unsettled.map(({ key }) => key)) };
+    this.formerRevision = this.seenRevision;
+    return this.checkOrder(chapters.map(({ history }) => [...history.close()]));
+  }
+
+  /** Reads all keys once more and checks all operations. None may be in flight. Returns the violations. */
   async check(client: ClusterClient): Promise<string | undefined> {
-    const found = new Map<string, string>();
     const invokedAt = performance.now();
-    let revision = 0;
-    for await (const page of client.metadata.pages({ prefix: PREFIX })) {
-      for (const entry of page.items) found.set(entry.key, entry.text());
-      revision = page.revision;
-    }
+    const { values, revision } = await readKeys(client, PREFIX);
     const returnedAt = performance.now();
-    this.undecided = 0;
     for (const { prefix, history } of this.chapters) {
       for (let index = 0; index < KEYS; index += 1) {
         const key = `${prefix}${index}`;
         const last = { client: 'last', key, input: { type: 'get' }, invokedAt, isAlive: () => true } as const;
-        history.end(history.begin(last), { output: { type: 'got', value: found.get(key) }, revision }, returnedAt);
+        history.end(history.begin(last), { output: { type: 'got', value: values.get(key) }, revision }, returnedAt);
+        values.delete(key);
       }
-      const { verdict, keys, explanation } = checkKvHistory(history.close(), { stepsMax: STEPS_MAX });
+    }
+    return this.checkRestored(values) ?? (await this.checkOrder(this.chapters.map(({ history }) => history.close())));
+  }
+
+  private checkRestored(found: ReadonlyMap<string, string>): string | undefined {
+    const { values, unsettled } = this.restored;
+    const keys = [...values.keys(), ...found.keys()];
+    const key = keys.find((each) => !unsettled.has(each) && values.get(each) !== found.get(each));
+    return key && `${key} was restored as ${values.get(key)}, but is ${found.get(key)}`;
+  }
+
+  private async checkOrder(histories: readonly (readonly KvOperation[])[]): Promise<string | undefined> {
+    for (const operations of histories) {
+      const { verdict, keys, explanation } = checkKvHistory(operations, { stepsMax: STEPS_MAX });
       if (verdict === 'violated') return `the history is not linearizable: ${explanation}`;
-      if (verdict === 'undecided') this.undecided += keys.length;
+      if (verdict === 'undecided') for (const key of keys) this.undecided.add(key);
       // The clients and the proxies live in this process too.
       await new Promise((resolve) => setImmediate(resolve));
     }
@@ -118,10 +145,16 @@ export class KeyUse {
   private chapter(): Chapter {
     const current = this.chapters.at(-1);
     if (current !== undefined && current.history.size < CHAPTER_OPERATIONS) return current;
-    const next = { prefix: `${PREFIX}${this.chapters.length}/`, history: new KvHistory(), known: new Map() };
+    const next = { prefix: `${PREFIX}${this.begun}/`, history: new KvHistory(), known: new Map() };
     this.chapters.push(next);
     return next;
   }
+}
+
+interface Restored {
+  readonly values: ReadonlyMap<string, string>;
+  /** Keys with a write that was in flight when the former history ended. It may have reached this one instead. */
+  readonly unsettled: ReadonlySet<string>;
 }
 
 interface Chapter {
