@@ -81,7 +81,11 @@ export async function withDirectors<T>(
  * the director may be restarting. `kv watch` has no `--timeout`, and waits for a day.
  */
 export async function withMetadata<T>(flags: ConnectFlags, use: (metadata: Metadata) => Promise<T>): Promise<T> {
-  return await withDirectors(flags, ({ metadata }) => use(metadata), flags.timeout ?? DAY_MS);
+  const checked = async (directors: DirectorClient): Promise<T> => {
+    await checkOneCluster(directors, flags);
+    return await use(directors.metadata);
+  };
+  return await withDirectors(flags, checked, flags.timeout ?? DAY_MS);
 }
 
 /** Raises the options that would give up on a slow director before `timeoutMs`. */

@@ -15,6 +15,7 @@ import { anyDirectorAt, KnownDirector } from './known-director.js';
 import { LeaderRoute } from './leader-route.js';
 import { OwnCluster } from './own-cluster.js';
 import { ProbeRace, SINGLE_DIRECTOR_MS } from './probe-race.js';
+import { findBetterSeed } from './seed-vote.js';
 
 export interface DirectorsDependencies {
   /** The addresses that the user has configured, at least one. Any of them will do, because it lists the others. */
@@ -153,8 +154,8 @@ export class Directors {
    * A silent director costs at most 250 ms: then the next one is probed too, and the first successful reply wins.
    * Probing sequentially would take longer than the lease of a worker when two directors are gone.
    *
-   * If there is no successful reply in the first search, the director that was probed first is returned, and a call to
-   * it reports what is wrong. A later search means that the node has lost its director, so it also looks for further
+   * If there is no successful reply in the first search, one without a leader is returned, or else the one that was probed first, and
+   * a call to it reports what is wrong. A later search means that the node has lost its director, so it also looks for further
    * addresses, and may move the node to another cluster.
    *
    * @param failures how many attempts in a row have failed; each gives directors more time to answer
@@ -176,15 +177,16 @@ export class Directors {
     const { race } = this;
     try {
       const found = await race.wait(signal);
+      const better = isLost || isSequential || signal.aborted ? undefined : await this.betterSeed(race.listed);
       if (signal.aborted) return found;
+      if (better !== undefined) return this.moveTo(better);
       if (race.hasSucceeded) deps.onFound?.(found);
       this.use(found);
       return found;
     } catch (error) {
       const successor = this.successorAfter(race);
       if (successor === undefined) throw error;
-      this.moveTo(successor);
-      return successor.address;
+      return this.moveTo(successor);
     } finally {
       this.hasFoundReady = race.hasSucceeded;
       if (this.chosen !== awaited) this.movedMs = deps.clock.nowMs();
@@ -298,7 +300,16 @@ export class Directors {
     return configured.flatMap((name) => this.named(name) ?? []).find((each) => this.cluster.isForeign(each, startedMs));
   }
 
-  private moveTo(successor: KnownDirector): void {
+  private async betterSeed(listed: readonly string[]): Promise<KnownDirector | undefined> {
+    const { channels, clusterId } = this;
+    if (clusterId === undefined) return undefined;
+    const seed = await findBetterSeed({ channels, clusterId, listed, seeds: this.seeds.map((each) => this.add(each)) });
+    // Another caller of the same search may have moved already.
+    return this.clusterId === clusterId ? seed : undefined;
+  }
+
+  /** Returns the successor's address. */
+  private moveTo(successor: KnownDirector): SocketAddress {
     const fields = { director: successor.name, cluster: successor.cluster, formerCluster: this.cluster.id };
     this.deps.logger.warn(fields, NEW_HISTORY_WARNING);
     this.cluster.id = successor.cluster;
@@ -316,6 +327,7 @@ export class Directors {
     this.suggest([]);
     this.deps.onFound?.(successor.address);
     this.use(successor.address);
+    return successor.address;
   }
 
   /** Replaces what was suggested before, as {@link learn} does. Returns how many addresses are new. */

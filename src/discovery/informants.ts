@@ -60,7 +60,8 @@ export class Informants {
   }
 }
 
-function directorsIn(answer: unknown): readonly string[] {
+/** The addresses in the field `directors` of a reply. */
+export function directorsIn(answer: unknown): readonly string[] {
   const { directors } = (answer ?? {}) as { readonly directors?: unknown };
   return Array.isArray(directors) ? directors.slice(0, REPORTED_MAX).filter((each) => typeof each === 'string') : [];
 }

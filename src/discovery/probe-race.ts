@@ -11,6 +11,7 @@ import {
   type Timer,
 } from '../base/index.js';
 import { type ChannelPool, type MethodRef, unary } from '../rpc/index.js';
+import { directorsIn } from './informants.js';
 import { anyDirectorAt } from './known-director.js';
 
 /** What a search uses of its `Directors`. */
@@ -46,6 +47,8 @@ export class ProbeRace {
   readonly answering: SocketAddress[] = [];
   /** Whether a probe has succeeded. */
   hasSucceeded = false;
+  /** The directors that its reply has listed. */
+  listed: readonly string[] = [];
   private readonly found = deferred<SocketAddress>();
   private readonly options: SearchOptions;
   private readonly first: SocketAddress;
@@ -153,7 +156,8 @@ export class ProbeRace {
     // A director that refuses the connection is retried soon. The channel's backoff may be longer than a worker's
     // lease.
     const call = { priority: 'control', timeoutMs, signal: this.ended.signal, waitForReady: false } as const;
-    await channels.ask(anyDirectorAt(address), READY, {}, { expectedReason: 'NO_LEADER', ...call });
+    const reply = await channels.ask(anyDirectorAt(address), READY, {}, { expectedReason: 'NO_LEADER', ...call });
+    this.listed = directorsIn(reply);
     this.hasSucceeded = true;
     this.found.resolve(address);
   }
@@ -195,13 +199,13 @@ export class ProbeRace {
     this.waiting -= 1;
     if (this.waiting > 0) return;
     const { error, rejection } = this;
-    if (!this.isLost || error === undefined) this.found.resolve(this.first);
+    if (!this.isLost || error === undefined) this.found.resolve(this.answering[0] ?? this.first);
     else if (rejection === undefined || error.reason === rejection.reason) this.found.reject(error);
     else this.found.reject(operationError(error.reason, `${error.message}; ${rejection.message}`, { cause: error }));
   }
 }
 
-const READY: MethodRef = { name: 'flotilla.registry.ready', definition: unary({ idempotent: true }) };
+export const READY: MethodRef = { name: 'flotilla.registry.ready', definition: unary({ idempotent: true }) };
 const REJECTIONS: readonly string[] = ['NO_LEADER', 'STARTING', 'DRAINING', 'OVERLOADED'];
 /**
  * The delay between attempts that RFC 8305 recommends (section 5), and the minimum. A worker that has lost its director

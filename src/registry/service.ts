@@ -27,8 +27,8 @@ export const RegistryService = defineService('flotilla.registry', {
   renew: unary<RenewRequest, LeaseReply>({ input: renewRequestSchema }),
   setState: unary<SetStateRequest, SetStateReply>({ input: setStateRequestSchema }),
   deregister: unary<WorkerKeyRequest, Record<string, never>>({ input: workerKeySchema }),
-  /** Answers if the director is in contact with the leader, and fails with `NO_LEADER` otherwise. */
-  ready: unary<Record<string, never>, Record<string, never>>({ idempotent: true }),
+  /** Answers if the director is in contact with the leader, and fails with `NO_LEADER` otherwise. The reply lists all directors. */
+  ready: unary<Record<string, never>, { readonly directors?: readonly string[] }>({ idempotent: true }),
   /** A client reports what only it can see: calls that reached no worker. */
   report: unary<ClientReport, Record<string, never>>({ input: clientReportSchema }),
   watch: { ...serverStream<WatchRequest, EncodedWatchMessage>({ input: watchRequestSchema }), isWatch: true },

@@ -99,7 +99,7 @@ export function implementRegistry(deps: RegistryHandlersDependencies): Implement
     },
     ready: () => {
       checkContact(deps.contact);
-      return {};
+      return directorsField(deps.directors);
     },
     report: (request, context) => {
       deps.reports.add(request, context);

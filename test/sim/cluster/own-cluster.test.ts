@@ -1,5 +1,8 @@
 import { expect } from 'chai';
 import { formatAddress, type Logger, silentLogger } from '../../../src/base/index.js';
+import { assembleClient, commonParts } from '../../../src/client/assemble.js';
+import { ClusterClient } from '../../../src/client/cluster-client.js';
+import { checkOptions as checkClient } from '../../../src/client/options.js';
 import { directorDependencies } from '../../../src/director/dependencies.js';
 import { Director } from '../../../src/director/director.js';
 import { checkOptions } from '../../../src/director/options.js';
@@ -10,6 +13,17 @@ import { jobCluster, Work } from '../jobs/job-cluster.js';
 import { directorAddress, ids, NO_TLS, registrationOf, SimulatedCluster } from './simulated-cluster.js';
 
 class TwoClusters extends SimulatedCluster {
+  /** A client that is configured with the addresses of `d1` to `d3`. */
+  async clientOfAll(): Promise<ClusterClient> {
+    const directors = [1, 2, 3].map((number) => formatAddress(directorAddress(number)));
+    const runtime = this.runtime('client', 'new');
+    const parts = commonParts(checkClient({ tls: NO_TLS, directors }), runtime);
+    const client = ClusterClient.assemble(assembleClient({ ...parts, interceptors: [], warmMax: 0, slowStartMs: 0 }));
+    this.endpoints.set(client, runtime.endpoint);
+    await this.run(client.begin(5_000));
+    return client;
+  }
+
   /** The only director of another cluster, with the id and at the address of `d${number}`. Call its `begin` to start it. */
   async stranger(number: number): Promise<Director> {
     const runtime = this.runtime('director', `d${number}`, directorAddress(number));
@@ -141,6 +155,36 @@ describe('a node that reaches a director of another cluster', () => {
     cluster.kill(directors[2]!);
     await replace(1);
     expect((await cluster.run(metadata.get('cluster')))?.text()).to.equal('other');
+  });
+});
+
+describe('a new client with three addresses', () => {
+  const CLIENTS = 8;
+
+  it('connects to one director if its cluster lists them', async () => {
+    const { cluster } = await start('healthy');
+    expect([...cluster.endpoint(await cluster.clientOfAll()).connections()]).to.have.length(1);
+  });
+
+  it('joins the cluster that has two of them', async () => {
+    const { cluster, replace } = await start('majority');
+    await replace(1);
+    await cluster.clock.advance(3_000);
+    for (let count = 0; count < CLIENTS; count += 1) {
+      const { metadata } = await cluster.clientOfAll();
+      expect((await cluster.run(metadata.get('cluster')))?.text()).to.equal('own');
+    }
+  });
+
+  it('gets the workers from the only director that still runs', async () => {
+    const { cluster, directors } = await start('survivor');
+    await cluster.until(() => directors[2]!.workers().length === 1);
+    cluster.kill(directors[0]!);
+    cluster.kill(directors[1]!);
+    await cluster.clock.advance(4_000);
+    for (let count = 0; count < CLIENTS; count += 1) {
+      expect(ids((await cluster.clientOfAll()).registry.workers())).to.deep.equal(['w1']);
+    }
   });
 });
 
