@@ -329,6 +329,8 @@ export class ConnectionManager implements ConnectionOwner {
       this.dialing = undefined;
       this.counters.connectFailures++;
       this.retireIfUnusable();
+      // Another process has answered at the address, so the calls on a silent connection need not wait any longer.
+      if (reason.code === CLOSE_CODES.OTHER_CLUSTER) this.suspect?.decideSoon();
       if (this.current !== undefined) this.schedule(() => this.dial());
       else if (this.suspect?.hasReceived === true) this.restore(this.suspect);
       else this.unavailable(reason);

@@ -7,7 +7,10 @@ import { directorDependencies } from '../../../src/director/dependencies.js';
 import { Director } from '../../../src/director/director.js';
 import { checkOptions } from '../../../src/director/options.js';
 import { volatileStorage } from '../../../src/director/storage.js';
+import { anyDirectorAt } from '../../../src/discovery/index.js';
 import { jobs } from '../../../src/jobs/index.js';
+import { NodeService } from '../../../src/node/index.js';
+import { methodRef } from '../../../src/rpc/index.js';
 import { MemoryLogStore, MemorySnapshotStore } from '../../../src/storage/index.js';
 import { jobCluster, Work } from '../jobs/job-cluster.js';
 import { directorAddress, ids, NO_TLS, registrationOf, SimulatedCluster } from './simulated-cluster.js';
@@ -145,6 +148,25 @@ describe('a node that reaches a director of another cluster', () => {
     await cluster.clock.advance(500);
     await cluster.run(Promise.all([director.begin(), worker.ready(10_000)]));
     expect(registrationOf(worker).directors.clusterId).to.equal(director.clusterId);
+  });
+
+  it('ends the calls on its silent connection to that address', async () => {
+    const cluster = new TwoClusters('silent', {}, undefined, { resets: false });
+    const director = await cluster.director();
+    const worker = cluster.worker('w1');
+    await cluster.run(worker.ready(10_000));
+    const { channels } = registrationOf(worker).directors;
+    cluster.kill(director);
+    await cluster.run((await cluster.stranger(1)).begin());
+    const startMs = cluster.clock.nowMs();
+    const ping = channels.ask(
+      anyDirectorAt(director.address),
+      methodRef(NodeService, 'ping'),
+      {},
+      { waitForReady: false },
+    );
+    await cluster.run(ping.catch(() => undefined));
+    expect(cluster.clock.nowMs() - startMs).to.be.below(2_000);
   });
 
   it('also moves if it uses only the key-value store', async () => {
