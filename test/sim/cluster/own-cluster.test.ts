@@ -166,7 +166,7 @@ describe('a node that reaches a director of another cluster', () => {
       { waitForReady: false },
     );
     await cluster.run(ping.catch(() => undefined));
-    expect(cluster.clock.nowMs() - startMs).to.be.below(2_000);
+    expect(cluster.clock.nowMs() - startMs).to.be.below(1_500);
   });
 
   it('also moves if it uses only the key-value store', async () => {
