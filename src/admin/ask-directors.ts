@@ -16,7 +16,7 @@ export interface Survey {
   readonly answering: readonly AnsweringDirector[];
   /** Addresses at which no director of the cluster answered, with the error of each. */
   readonly silent: readonly Extract<DirectorAnswer, { readonly ok: false }>[];
-  /** Whether the given addresses lead to several clusters. The survey then describes the one with the most members. */
+  /** Whether the given addresses lead to several clusters. The survey then describes one of them. */
   readonly isAmbiguous?: boolean;
 }
 
@@ -30,8 +30,7 @@ export interface Survey {
 export async function askDirectors(directors: DirectorClient, graceMs: number, timeoutMs: number): Promise<Survey> {
   const answers = await directors.statuses({ timeoutMs, graceMs, othersMs: OTHERS_MS });
   const all = answers.flatMap((answer) => (answer.ok ? [{ address: answer.address, status: answer.status }] : []));
-  const size = ({ status }: AnsweringDirector): number => status.groups[0]?.members.length ?? 0;
-  const clusterId = all.toSorted((a, b) => size(b) - size(a))[0]?.status.clusterId;
+  const clusterId = mainCluster(all);
   const foreign = all.flatMap(({ address, status }) => {
     const error = clusterMismatch(status, clusterId);
     return error === undefined ? [] : [{ address, ok: false as const, error }];
@@ -44,6 +43,25 @@ export async function askDirectors(directors: DirectorClient, graceMs: number, t
     first.error,
     silent.map(({ address }) => address),
   );
+}
+
+/** The id of the cluster with the most answering directors; among equals, one with a leader, and then the larger one. */
+function mainCluster(all: readonly AnsweringDirector[]): string | undefined {
+  const clusters = [...groupBy(all, ({ status }) => status.clusterId)].map(([id, directors]) => {
+    const group = reportsByGroup(directors)[0]?.[0].group;
+    return {
+      id,
+      answers: directors.length,
+      leaders: Number(group?.role === 'leader'),
+      size: group?.members.length ?? 0,
+    };
+  });
+  return clusters.sort((a, b) => b.answers - a.answers || b.leaders - a.leaders || b.size - a.size)[0]?.id;
+}
+
+/** Whether a director of another cluster answers at `address`. */
+export function isForeign({ silent }: Survey, address: string | undefined): boolean {
+  return silent.some((each) => each.address === address && each.error.reason === 'CLUSTER_MISMATCH');
 }
 
 /** A revoked director does not learn of its removal, and keeps reporting the cluster as it last saw it. */

@@ -5,6 +5,7 @@ export {
   GRACE_MS,
   type GroupView,
   groupViews,
+  isForeign,
   noDirectorAnswered,
   reportsByGroup,
   type Survey,

@@ -100,7 +100,7 @@ function foreignDirectors({ answering, silent }: Survey, [view]: readonly GroupV
     const todo =
       node === undefined
         ? `stop it if it is left over from before a \`recover\` or \`restore\`; otherwise use --connect ${own}`
-        : `if that cluster was recovered or restored from this one, stop the directors at ${own} for good; if ${node} has lost its data, stop it and see "Replacing a director that lost its disk" in the book; otherwise stop or move it, and start this cluster's ${node}`;
+        : `stop or move that director, and start this cluster's ${node}; if ${node} has lost its data, see "Replacing a director that lost its disk" in the book; only if that cluster was recovered or restored from this one, keep it, and stop the directors at ${own} for good`;
     const state = view?.group.leader === undefined ? 'down' : 'degraded';
     return [{ state, what: `another cluster answers at ${address} (${error.message})`, todo }];
   });
@@ -238,6 +238,7 @@ function lostWorkers({ answering }: Survey): Problem[] {
 export function certificateAdvice(rejection: string): string {
   if (deniedIn(rejection) !== undefined)
     return 'do not renew a revoked certificate: if its holder is still needed, give it a new key and certificate';
+  if (rejection.includes('certificate is for')) return 'another node has that address: stop or move it';
   return rejection.includes('expired') ? RENEW : 'check the certificates and CAs of both sides: `flotilla certs show`';
 }
 

@@ -2,13 +2,13 @@ import { open, readFile, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Command } from 'commander';
 import {
-  type AnsweringDirector,
   type ClusterMember,
   certificateAdvice,
   type DirectorClient,
   fallbacksOf,
   formatTransports,
   groupBy,
+  isForeign,
   isSilence,
   type NodeReport,
   type Problem,
@@ -68,7 +68,7 @@ async function clusterFindings(flags: DoctorFlags): Promise<Finding[]> {
       const { survey, wallMs, members, queried, reports } = await surveyCluster(directors, timeoutMs, {
         all: flags.json,
       });
-      const links = await checkLinks(directors, survey.answering, queried, queried.length < members.length);
+      const links = await checkLinks(directors, survey, queried, queried.length < members.length);
       const problems = problemsOf(survey, members, wallMs, reports);
       return [
         ...sampleSize(queried, members),
@@ -271,23 +271,32 @@ function unknown(check: string, error: unknown): Finding {
 }
 
 /** Pings all nodes in each traffic class, from this machine and from every director. */
-async function checkLinks(
+export async function checkLinks(
   client: DirectorClient,
-  directors: readonly AnsweringDirector[],
+  survey: Survey,
   members: readonly ClusterMember[],
   isSample: boolean,
 ): Promise<Finding[]> {
   const options = { timeoutMs: 7 * REACH_MS + members.length * REACH_MS_PER_NODE };
-  const here = client.reach(members, REACH_MS).then((reaches) => linksFrom('this machine', reaches));
-  const there = directors.map(async ({ address, status: { id } }): Promise<Finding[]> => {
+  // A ping cannot tell a member from a director of another cluster that has its id and address.
+  const displaced = members.filter(({ address }) => isForeign(survey, address));
+  const missing = displaced.map(({ id, address }): Finding => {
+    return { check: `links to ${id}`, state: 'failed', found: `another cluster answers at ${address}` };
+  });
+  const links = (from: string, reaches: readonly Reach[]): Finding[] => {
+    const own = reaches.filter(({ to }) => !displaced.some(({ id }) => id === to));
+    return linksFrom(from, own);
+  };
+  const here = client.reach(members, REACH_MS).then((reaches) => links('this machine', reaches));
+  const there = survey.answering.map(async ({ address, status: { id } }): Promise<Finding[]> => {
     try {
       const admin = client.admin(address);
-      return linksFrom(id, await (isSample ? admin.reachSample(options) : admin.reach(options)));
+      return links(id, await (isSample ? admin.reachSample(options) : admin.reach(options)));
     } catch (error) {
       return [unknown(`links from ${id}`, error)];
     }
   });
-  return (await Promise.all([here, ...there])).flat();
+  return (await Promise.all([missing, here, ...there])).flat();
 }
 
 export function linksFrom(from: string, reaches: readonly Reach[]): Finding[] {

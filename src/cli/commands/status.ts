@@ -12,6 +12,7 @@ import {
   type GroupView,
   groupBy,
   groupViews,
+  isForeign,
   type MetadataStatus,
   type NodeReport,
   problemsOf,
@@ -180,13 +181,17 @@ interface MemberRow {
   readonly member: GroupMember;
   /** What the member reports about itself; `undefined` when it did not answer. */
   readonly own: GroupStatus | undefined;
+  /** Whether another cluster answers at the member's address. */
+  readonly isDisplaced: boolean;
 }
 
 /** One group as text: a summary, a table with a row for each member, and the directors that did not answer. */
-export function formatGroup({ group, leader }: GroupView, { answering, silent }: Survey): string {
+export function formatGroup({ group, leader }: GroupView, survey: Survey): string {
+  const { answering, silent } = survey;
   const rows = group.members.map((member): MemberRow => {
     const answer = answering.find(({ status }) => status.id === member.node);
-    return { member, own: answer?.status.groups.find(({ id }) => id === group.id) };
+    const own = answer?.status.groups.find(({ id }) => id === group.id);
+    return { member, own, isDisplaced: isForeign(survey, member.address) };
   });
   const head = [
     `group ${group.id} (${group.name})`,
@@ -216,8 +221,8 @@ function roleOf({ member, own }: MemberRow): string {
   return own?.role === 'leader' ? 'leader' : member.role;
 }
 
-function stateOf({ own }: MemberRow): string {
-  if (own === undefined) return 'no answer';
+function stateOf({ own, isDisplaced }: MemberRow): string {
+  if (own === undefined) return isDisplaced ? 'other cluster' : 'no answer';
   return own.isDiskFull ? 'disk full' : 'up';
 }
 

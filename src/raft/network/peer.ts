@@ -228,7 +228,7 @@ export class Peer implements PeerLinkOwner {
     if (hello.clusterId !== local.clusterId) {
       network.counters.refusedCluster += 1;
       const message = `${this.node} belongs to cluster ${hello.clusterId}, but ${local.node} to ${local.clusterId}`;
-      this.warnOnce('CLUSTER_MISMATCH', message);
+      this.warnOnce('CLUSTER_MISMATCH', `${message}: ${FOREIGN_ADVICE}`);
       if (hello.address !== undefined) local.onForeignPeer?.(this.node, hello.address);
       throw RpcError.of('CLUSTER_MISMATCH', message);
     }
@@ -469,3 +469,6 @@ const REDIAL = { baseMs: 20, maxMs: 1_000 };
  * limits.
  */
 const RESERVE_BYTES = 1024 * 1024;
+
+const FOREIGN_ADVICE =
+  'stop the one that is left over from before a `recover` or `restore`, and add it again with an empty data directory; if the clusters are unrelated, give them different addresses';

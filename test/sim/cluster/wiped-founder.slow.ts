@@ -200,21 +200,20 @@ describe('a director that another cluster dials keeps running', () => {
       expect(site.failures).to.deep.equal([]);
       const { survey, verdict } = await site.survey(2);
       expect(verdict).to.match(/^DEGRADED: another cluster answers at 127.0.0.1:7401 [^\n]+$/);
+      expect(verdict).to.match(/\): stop or move that director, .* only if .* for good$/);
       expect(directorFor(survey, undefined).status.clusterId).to.equal(site.running.get(2)?.clusterId);
     });
   }
 });
 
 describe('addresses that lead to two clusters', () => {
-  it('give the status of the larger one, and no director to administer', async () => {
+  it('give the status of the one with a leader, and no director to administer', async () => {
     const site = await grownWithoutFounder();
     await site.run(site.start(1, restoredDisk()));
     await site.stop(3);
     await site.clock.advance(5_000);
     const { client, survey, verdict } = await site.survey(1, 2, 3);
-    expect(verdict).to.match(
-      /^DOWN: another cluster answers at 127.0.0.1:7401 .* stop the directors at 127.0.0.1:7402 /,
-    );
+    expect(verdict).to.match(/^DEGRADED: another cluster answers at 127.0.0.1:7402 .* stop it if it is left over /);
     expect(() => directorFor(survey, undefined)).to.throw('leads to several clusters');
     const checked = checkOneCluster(client, { connect: [1, 2, 3].map(at) } as unknown as ConnectFlags);
     expect(await site.run(checked.catch(({ reason }: RpcError) => reason))).to.equal('CLUSTER_MISMATCH');

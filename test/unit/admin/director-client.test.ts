@@ -115,6 +115,38 @@ describe('waiting for a slow director', () => {
 });
 
 describe('a survey of the directors', () => {
+  const clusters: Record<string, [string | undefined, string, number][]> = {
+    'more answering directors': [
+      ['b', 'leader', 3],
+      ['a', 'follower', 2],
+      ['a', 'follower', 2],
+    ],
+    'a leader': [
+      ['b', 'follower', 3],
+      ['a', 'leader', 1],
+    ],
+    'more members': [
+      ['b', 'leader', 1],
+      ['a', 'leader', 3],
+    ],
+    'an id': [
+      [undefined, 'follower', 0],
+      [undefined, 'follower', 0],
+      ['a', 'leader', 1],
+      ['b', 'follower', 1],
+    ],
+  };
+  for (const [name, directors] of Object.entries(clusters)) {
+    it(`describes, of two clusters, the one with ${name}`, async () => {
+      const answers = directors.map(([clusterId, role, size]) => {
+        const group = { id: 0, role, term: 2, commitIndex: 9, members: Array(size).fill({ node: 'd1' }) };
+        return { address: clusterId, ok: true, status: { id: 'd1', clusterId, groups: [group] } };
+      });
+      const { silent } = await askDirectors({ statuses: async () => answers } as unknown as DirectorClient, 1, 1);
+      expect(silent.map(({ address }) => address)).to.deep.equal(['b']);
+    });
+  }
+
   it('leaves out a removed director that still reports the cluster, but not one that waits to join', async () => {
     const answer = (id: string, role?: string, ...members: string[]) => {
       const group = { id: 0, role, term: 2, commitIndex: 9, members: members.map((node) => ({ node })) };

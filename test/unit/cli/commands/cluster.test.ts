@@ -102,6 +102,12 @@ describe('the status that directors report', () => {
     expect(text).to.match(/\n127\.0\.0\.1:9 does not answer: nobody there$/);
   });
 
+  it('shows that another cluster answers at the address of a member', () => {
+    const silent = [{ address: '127.0.0.1:7402', ok: false, error: RpcError.of('CLUSTER_MISMATCH', '') }] as const;
+    const answers = { ...survey(status('d1', [group()])), silent };
+    expect(formatGroup(groupViews(answers)[0]!, answers)).to.match(/^d2 .*:7402 +other cluster /m);
+  });
+
   it('becomes one error when none answers', () => {
     const late = RpcError.of('DEADLINE', 'too late');
     expect(noDirectorAnswered(late, ['a:1', 'b:2'])).to.include({

@@ -1,5 +1,7 @@
 import { expect } from 'chai';
-import { linksFrom } from '../../../../src/cli/commands/doctor.js';
+import type { ClusterMember, DirectorClient, Survey } from '../../../../src/admin/index.js';
+import { RpcError } from '../../../../src/base/index.js';
+import { checkLinks, linksFrom } from '../../../../src/cli/commands/doctor.js';
 
 function adviceFor(why: string, trafficClass: 'control' | 'bulk' = 'control'): string | undefined {
   return linksFrom('d1', [{ to: 'w1', problems: [{ trafficClass, address: '10.0.0.2:2', why }] }])[0]?.todo;
@@ -14,6 +16,29 @@ describe('The advice of flotilla doctor for a failed link', () => {
   it('names the load first if only a later ping times out', () => {
     expect(adviceFor('no answer from w1 (10.0.0.2:2) in time', 'bulk')).to.match(/may be slow.*otherwise allow UDP/);
     expect(adviceFor('no connection', 'bulk')).to.match(/^allow UDP and TCP/);
+  });
+
+  it('names the address, and no CA, if another node answers', () => {
+    expect(adviceFor("the peer's certificate is for worker w2, expected w1")).to.match(
+      /^another node has that address/,
+    );
+  });
+
+  it('is one failure if another cluster has the address of a director, whatever the pings show', async () => {
+    const error = RpcError.of('CLUSTER_MISMATCH', 'another cluster');
+    const survey: Survey = { answering: [], silent: [{ address: 'a:1', ok: false, error }] };
+    const members = [1, 2].map((n) => ({ id: `d${n}`, address: `a:${n}` }) as ClusterMember);
+    for (const problems of [[], [{ trafficClass: 'control', address: 'a:1', why: 'another certificate' }]]) {
+      const reach = async () => [
+        { to: 'd1', problems },
+        { to: 'd2', problems: [] },
+      ];
+      const findings = await checkLinks({ reach } as unknown as DirectorClient, survey, members, false);
+      expect(findings.map(({ state, check }) => `${state} ${check}`)).to.deep.equal([
+        'failed links to d1',
+        'ok links from this machine',
+      ]);
+    }
   });
 
   it('names the firewall if nothing answers', () => {
