@@ -44,6 +44,8 @@ export interface LogStore {
   /** Deletes entries up to `index`, which a durable snapshot covers. The store may keep some of them. */
   compact(index: LogIndex): Promise<void>;
   close(): Promise<void>;
+  /** Returns what `open` would, but neither opens nor changes the log. Needed where opening changes it. */
+  peek?(): Promise<StoredLog>;
   /** Like `append`, with a callback. `done` is called in the order of the calls, and never before `write` returns. */
   write?(batch: LogBatch, done: (error: FlotillaError | undefined) => void): void;
   /** Frees reserved disk space, as far as possible, so that a snapshot can be written on a full disk. Never rejects. */

@@ -32,12 +32,12 @@ async function runRecover({ data, dryRun, json }: RecoverFlags): Promise<number>
 }
 
 function describe(report: RecoveryReport, data: string): string {
-  const { director, clusterId, formerClusterId, lost, groups, revision, keys, lastWrite } = report;
+  const { director, clusterId, formerClusterId, lost, groups, revision, keys } = report;
   const ends = groups.map(({ group, lastIndex, lastTerm, commitIndex }) => {
     return `group ${group}: last entry ${lastIndex} of term ${lastTerm}; known to be committed up to ${commitIndex}`;
   });
   const content = [
-    `metadata: revision ${revision}, ${keys} keys${lastWrite === undefined ? '' : `, last written ${lastWrite}`}`,
+    `metadata: revision ${revision}, ${keys} keys`,
     ...ends,
     `Writes that ${lost.join(', ') || 'other directors'} acknowledged after these entries, without ${director}, are lost.`,
   ];

@@ -1,4 +1,4 @@
-import { readdir, stat } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FlotillaError, type Logger, type NodeId, silentLogger } from '../../base/index.js';
 import { parseOptions } from '../../config/index.js';
@@ -40,8 +40,6 @@ export interface RecoveryReport {
   /** The revision of the metadata after the last entry. */
   readonly revision: number;
   readonly keys: number;
-  /** When the log of the metadata was last written, as an ISO date; `undefined` when it has no files. */
-  readonly lastWrite: string | undefined;
 }
 
 export interface RecoveredGroup {
@@ -63,15 +61,15 @@ export interface RecoveredGroup {
  */
 export async function recoverCluster(dataDir: string, options: RecoveryOptions = {}): Promise<RecoveryReport> {
   const { dryRun = false, logger = silentLogger } = options;
-  if (!(await namesIn(dataDir)).includes('node.json')) {
+  const names = await readdir(dataDir).catch((): string[] => []);
+  if (!names.includes('node.json')) {
     throw new FlotillaError('FILE_UNUSABLE', `${dataDir} has no node.json; name the --data directory of a director`);
   }
-  const lastWrite = await lastWriteIn(join(dataDir, 'groups', String(METADATA_GROUP), 'log'));
   const directory = (name: string) => NodeFileSystem.at(join(dataDir, name));
   const runtime = { clock: systemClock, random: systemRandom, logger };
   const storage = await openDiskStorage({ directory }, runtime, parseOptions({}).raft.persistence.segmentBytes);
   try {
-    return { ...(await recoverStorage(storage, runtime, dryRun)), lastWrite };
+    return await recoverStorage(storage, runtime, dryRun);
   } finally {
     await storage.close();
   }
@@ -82,7 +80,7 @@ export async function recoverStorage(
   storage: DirectorStorage,
   { clock, random }: Pick<NodeRuntime, 'clock' | 'random'>,
   dryRun = false,
-): Promise<Omit<RecoveryReport, 'lastWrite'>> {
+): Promise<RecoveryReport> {
   const memory = await NodeRecordStore.read(storage.record);
   const cluster = memory?.record.cluster;
   if (memory === undefined || cluster === undefined) {
@@ -144,16 +142,6 @@ async function replay(storage: DirectorStorage, found: ReadonlyMap<GroupId, Stor
 
 function membersOf(found: ReadonlyMap<GroupId, StoredMemberState>): NodeId[] {
   return found.get(METADATA_GROUP)?.config.members.map(({ node }) => node) ?? [];
-}
-
-async function lastWriteIn(dir: string): Promise<string | undefined> {
-  const times: number[] = [];
-  for (const name of await namesIn(dir)) times.push((await stat(join(dir, name))).mtimeMs);
-  return times.length === 0 ? undefined : new Date(Math.max(...times)).toISOString();
-}
-
-async function namesIn(dir: string): Promise<string[]> {
-  return await readdir(dir).catch(() => []);
 }
 
 const CLUSTER_ID_BYTES = 16;

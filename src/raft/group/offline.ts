@@ -10,7 +10,7 @@ import {
   sameSnapshot,
   type Term,
 } from '../log-entry.js';
-import type { LogStore } from '../log-store.js';
+import type { LogStore, StoredLog } from '../log-store.js';
 import type { SnapshotStore } from '../snapshot-store.js';
 import type { StateMachine } from '../state-machine.js';
 
@@ -90,14 +90,15 @@ export interface StoredMemberState {
 }
 
 /**
- * Reads the stored state of a stopped member.
+ * Reads the stored state of a stopped member, and changes nothing.
  *
- * @param store is opened and closed here, so the group needs another instance for the same files
  * @throws FlotillaError `MEMBER_DATA_LOST` when there is nothing, and the errors of a start: `LOG_CORRUPT`,
  * `SNAPSHOT_CORRUPT`, `DISK_FAILED`
  */
 export async function readMemberState(store: LogStore, snapshots: SnapshotStore): Promise<StoredMemberState> {
-  return await withMemberState(store, snapshots, async ({ state }) => state);
+  const stored = await (store.peek?.() ?? store.open());
+  if (store.peek === undefined) await store.close();
+  return (await memberStateOf(stored, snapshots)).state;
 }
 
 /**
@@ -118,7 +119,9 @@ export async function recoverGroup(
   node: NodeId,
   machine?: Pick<StateMachine, 'snapshot'>,
 ): Promise<void> {
-  await withMemberState(store, snapshots, async ({ state, hardState, replaced }) => {
+  const stored = await store.open();
+  try {
+    const { state, hardState, replaced } = await memberStateOf(stored, snapshots);
     const self = state.config.members.find((member) => member.node === node);
     if (self === undefined) throw new FlotillaError('MEMBER_UNKNOWN', `director ${node} is not a member of this group`);
     const term = (Math.max(hardState.term, state.lastTerm) + 1) as Term;
@@ -129,7 +132,9 @@ export async function recoverGroup(
     const snapshot = saved?.meta ?? replaced;
     // The vote is unused: nobody else can ask for one in this term.
     await store.append({ snapshot, entries, hardState: { ...hardState, term, vote: undefined } });
-  });
+  } finally {
+    await store.close();
+  }
 }
 
 interface OpenedMemberState {
@@ -139,27 +144,18 @@ interface OpenedMemberState {
   readonly replaced: SnapshotMeta | undefined;
 }
 
-async function withMemberState<T>(
-  store: LogStore,
-  snapshots: SnapshotStore,
-  use: (opened: OpenedMemberState) => Promise<T>,
-): Promise<T> {
-  const stored = await store.open();
-  try {
-    const snapshot = (await snapshots.latest())?.meta;
-    const { log, configs, hardState, persistence } = restoreLog(reconcileStoredLog(stored, snapshot));
-    const { config } = configs.latest;
-    if (config.members.length === 0) {
-      const message = 'the data directory has no log of the group: the member had not received any of it';
-      throw new FlotillaError('MEMBER_DATA_LOST', message);
-    }
-    const entries = stored.entries.filter(({ index }) => index > (snapshot?.index ?? 0) && index <= log.lastIndex);
-    const { index: lastIndex, term: lastTerm } = log.last;
-    const state = { config, snapshot, entries, lastIndex, lastTerm, commit: log.commit };
-    return await use({ state, hardState, replaced: persistence.snapshot });
-  } finally {
-    await store.close();
+async function memberStateOf(stored: StoredLog, snapshots: SnapshotStore): Promise<OpenedMemberState> {
+  const snapshot = (await snapshots.latest())?.meta;
+  const { log, configs, hardState, persistence } = restoreLog(reconcileStoredLog(stored, snapshot));
+  const { config } = configs.latest;
+  if (config.members.length === 0) {
+    const message = 'the data directory has no log of the group: the member had not received any of it';
+    throw new FlotillaError('MEMBER_DATA_LOST', message);
   }
+  const entries = stored.entries.filter(({ index }) => index > (snapshot?.index ?? 0) && index <= log.lastIndex);
+  const { index: lastIndex, term: lastTerm } = log.last;
+  const state = { config, snapshot, entries, lastIndex, lastTerm, commit: log.commit };
+  return { state, hardState, replaced: persistence.snapshot };
 }
 
 const FOREIGN =

@@ -1,4 +1,4 @@
-import { rm } from 'node:fs/promises';
+import { readdir, rm, stat } from 'node:fs/promises';
 import { expect } from 'chai';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
 import { recoverCluster } from '../../../src/entries/admin.js';
@@ -34,7 +34,14 @@ describe('the survivor of a lost majority', () => {
     await Promise.all(all.map((director) => director.close()));
     await rm(directors.dataDir('d3'), { recursive: true });
 
+    const groups = `${directors.dataDir('d2')}/groups`;
+    const modified = async () => {
+      const names = await readdir(groups, { recursive: true });
+      return await Promise.all(names.map(async (name) => [name, (await stat(`${groups}/${name}`)).mtimeMs]));
+    };
+    const before = await modified();
     const seen = await recoverCluster(directors.dataDir('d2'), { dryRun: true });
+    expect(await modified(), 'a dry run writes no log or snapshot').to.deep.equal(before);
     expect(seen).to.include({ director: 'd2', formerClusterId: formerId, clusterId: undefined });
     expect(seen.revision).to.be.at.least(revision);
     const report = await recoverCluster(directors.dataDir('d2'));

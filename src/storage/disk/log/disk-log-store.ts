@@ -146,6 +146,18 @@ export class DiskLogStore implements LogStore {
     }
   }
 
+  /** @throws as {@link open} */
+  async peek(): Promise<StoredLog> {
+    try {
+      const names = await this.files.list();
+      const { start, stored } = await readSegments(segmentsAmong(names), this.options);
+      checkNewestSegment(this.files.path, names, start.segment);
+      return stored;
+    } catch (error) {
+      throw diskError(error, this.files.path);
+    }
+  }
+
   append(batch: LogBatch): Promise<void> {
     return new Promise((resolve, reject) => {
       this.write(batch, (error) => (error === undefined ? resolve() : reject(error)));
