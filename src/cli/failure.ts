@@ -86,6 +86,7 @@ function hintFor({ reason, message, failureId, failedNode }: RpcError): string {
   if (reason === 'UNAUTHENTICATED' && deniedIn(message) !== undefined) return DENIED_HINT;
   if (reason === 'UNAUTHENTICATED' && message.includes('expired')) return '; see `flotilla certs show`';
   if (reason === 'UNAUTHENTICATED' && message.includes('upgrade')) return '';
+  if (reason === 'NO_LEADER' && message.includes('confirmed the read')) return READ_HINT;
   // A handler propagated the error of its own call, so a different caller certificate would not help.
   if (reason === 'FORBIDDEN' && message.startsWith('worker ')) return '';
   return HINTS[reason] ?? '';
@@ -110,6 +111,7 @@ const HINTS: Readonly<Record<string, string>> = {
     '; choose another certificate with --as, such as the operator certificate that `flotilla certs init` creates',
   UNAUTHENTICATED: '; give the certificates of that cluster with --certs',
 };
+const READ_HINT = '; see `flotilla status`. `flotilla kv` can read possibly stale keys with --consistency eventual';
 const DENIED_HINT =
   '; choose another certificate with --as, or let an operator issue a new key and certificate. If the key is safe, `flotilla certs deny ID --undo` accepts it again';
 /** Commander throws these codes after it has printed the help or the version that the user asked for. */

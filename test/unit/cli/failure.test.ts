@@ -17,6 +17,9 @@ describe('a failed command', () => {
     expect(errorLine(RpcError.of('NO_WORKER', 'no worker\n  serves a.b'))).to.equal(
       'flotilla: UNAVAILABLE (NO_WORKER): no worker serves a.b; see `flotilla members`',
     );
+    expect(errorLine(RpcError.of('NO_LEADER', 'no leader confirmed the read in time'))).to.include(
+      '--consistency eventual',
+    );
     expect(errorLine(RpcError.of('UNAUTHENTICATED', 'unknown authority'))).to.equal(
       'flotilla: UNAUTHENTICATED (UNAUTHENTICATED): unknown authority; give the certificates of that cluster with --certs',
     );

@@ -230,8 +230,12 @@ export class CommandCall implements SharedPut, QueuedWrite {
     } else this.fail(RpcError.of(answer.reason, answer.message), true);
   }
 
-  reject(error: RpcError): void {
+  reject(cause: RpcError): void {
     if (this.ended) return;
+    // A director without a leader keeps a read waiting, so its silence is not the fault.
+    const needsLeader = (this.request.consistency ?? 'eventual') !== 'eventual';
+    const lacksLeader = needsLeader && cause.reason === 'DEADLINE' && this.host.backend.isLeaderless;
+    const error = lacksLeader ? RpcError.of('NO_LEADER', 'no leader confirmed the read in time', { cause }) : cause;
     this.lastError = error;
     const { clock, random } = this.host;
     this.attempts ??= new Attempts(COMMAND_RETRIES, this.deadlineMs);

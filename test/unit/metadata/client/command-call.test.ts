@@ -2,7 +2,12 @@ import { expect } from 'chai';
 import { Prng, RpcError } from '../../../../src/base/index.js';
 import type { MetadataBackend } from '../../../../src/metadata/backend.js';
 import { Histories } from '../../../../src/metadata/client/history.js';
-import { CommandCall, type CommandHost, runCommand } from '../../../../src/metadata/client/requests/command-call.js';
+import {
+  CommandCall,
+  type CommandHost,
+  type CommandRequest,
+  runCommand,
+} from '../../../../src/metadata/client/requests/command-call.js';
 import type { KvAnswer } from '../../../../src/metadata/protocol/reply.js';
 import { encodeReply } from '../../../../src/metadata/protocol/reply-encoder.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
@@ -63,6 +68,26 @@ describe('metadata/client: the answer to a command', () => {
   ] as const) {
     it(`${fact}: the command may be executed`, async () => {
       expect(await answeredWith(bytes)).to.include({ reason, maybeExecuted: true });
+    });
+  }
+});
+
+describe('metadata/client: a read that times out', () => {
+  for (const [consistency, isLeaderless, reason] of [
+    ['linearizable', true, 'NO_LEADER'],
+    ['linearizable', false, 'DEADLINE'],
+    ['eventual', true, 'DEADLINE'],
+  ] as const) {
+    it(`fails with ${reason} if it is ${consistency} and there is ${isLeaderless ? 'no' : 'a'} leader`, () => {
+      const backend = { isLeaderless };
+      const host = { backend, clock: new SimulatedClock(), random: new Prng('x'), histories: new Histories() };
+      const request = { command: { type: 'range' }, retry: 'idempotent', consistency, timeoutMs: 0 } as CommandRequest;
+      const reasons: string[] = [];
+      const onError = (error: RpcError): void => void reasons.push(error.reason);
+      new CommandCall(host as unknown as CommandHost, request, () => undefined, onError).reject(
+        RpcError.of('DEADLINE', 'silent'),
+      );
+      expect(reasons).to.deep.equal([reason]);
     });
   }
 });
