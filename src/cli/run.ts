@@ -1,5 +1,6 @@
 import { CommanderError } from 'commander';
 import { loggableMessage } from '../base/index.js';
+import { unclosedClients } from '../node/index.js';
 import { toJson } from '../observability/index.js';
 import { EXIT_OK, EXIT_USAGE, errorJson, errorLine, exitCodeOf } from './failure.js';
 import { warnOfNearMisses } from './input/near-misses.js';
@@ -9,6 +10,7 @@ import { createProgram } from './program.js';
 /** Runs the command that this process was started with, and exits with its code. */
 export async function runProcess(): Promise<never> {
   watchOutput();
+  unclosedClients.silence();
   process.on('uncaughtException', onUnexpected);
   process.on('unhandledRejection', onUnexpected);
   const exitCode = await run(process.argv.slice(2));

@@ -22,7 +22,7 @@ export class UnclosedClients {
   private readonly clients = new Set<OpenClient>();
   private timer: Timer | undefined;
   private idleChecks = 0;
-  private hasWarned = false;
+  private isSilenced = false;
 
   /** @param activeResources what keeps the process running, as `process.getActiveResourcesInfo` returns it */
   constructor(clock: Clock, activeResources: () => readonly string[]) {
@@ -39,8 +39,13 @@ export class UnclosedClients {
     };
   }
 
+  /** Starts no more checks. A program that always closes its clients calls this before it opens one. */
+  silence(): void {
+    this.isSilenced = true;
+  }
+
   private scheduleCheck(): void {
-    if (this.hasWarned || this.timer !== undefined || this.clients.size === 0) return;
+    if (this.isSilenced || this.timer !== undefined || this.clients.size === 0) return;
     this.timer = this.clock.setTimer(CHECK_MS, () => this.check(), { unref: true });
   }
 
@@ -66,7 +71,7 @@ export class UnclosedClients {
 
   private warn(): void {
     const [first] = this.clients;
-    this.hasWarned = true;
+    this.silence();
     first?.logger.warn(
       { clients: this.clients.size },
       'only an unclosed client keeps this process running; if it is not waiting for anything, call its close() or declare it with `await using`',

@@ -28,6 +28,17 @@ describe('a process whose clients were not closed', () => {
     expect(await warnings(['UDPWrap', 'UDPWrap'], 2, 1), 'a watch of workers').to.equal(0);
   });
 
+  it('is not warned if it has silenced the check', async () => {
+    const clock = new SimulatedClock();
+    const warned: object[] = [];
+    const logger = { ...silentLogger, warn: (fields: object) => void warned.push(fields) };
+    const clients = new UnclosedClients(clock, () => ['UDPWrap']);
+    clients.silence();
+    clients.add({ sockets: 1, logger, channels: new Set(), watches: { count: 0 } });
+    await clock.advance(60_000);
+    expect(warned).to.deep.equal([]);
+  });
+
   it('is not warned after it has closed them', async () => {
     const clock = new SimulatedClock();
     const warned: string[] = [];
