@@ -221,8 +221,9 @@ export class AccessFollower {
   private warnOfDifference(former: AccessState, state: AccessState): void {
     const noLongerDenied = former.denied.filter((fingerprint) => !this.deps.control.isDenied(fingerprint));
     if (noLongerDenied.length === 0 && former.digest === state.digest) return;
-    const message = 'the access rules or the deny list of the new cluster differ: repeat the revocations that it lacks';
-    this.deps.logger.warn({ noLongerDenied }, message);
+    const message =
+      'the access rules or the deny list of the new cluster differ: repeat the grants and revocations that it lacks';
+    this.deps.logger.warn(noLongerDenied.length === 0 ? {} : { noLongerDenied }, message);
   }
 }
 

@@ -30,7 +30,7 @@ async function start() {
     operator,
     restore,
     services: [implement(Echo, { say: (text) => text, single })],
-    ruleWarnings: () => warnings.filter(({ message }) => message.includes('repeat the revocations')),
+    ruleWarnings: () => warnings.filter(({ message }) => message.includes('repeat the grants and revocations')),
     run: <T>(promise: Promise<T>) => cluster.run(promise),
     advance: (ms: number) => cluster.clock.advance(ms),
   };
@@ -135,6 +135,7 @@ describe('at a new history', () => {
         await advance(30_000);
         expect([await run(echo.say('hi')), ruleWarnings().length]).to.deep.equal(['hi', 1]);
       }
+      expect(ruleWarnings()[0]).to.not.have.property('noLongerDenied');
     });
   });
 
