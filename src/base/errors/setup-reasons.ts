@@ -85,7 +85,8 @@ export const SETUP_REASONS = {
   }),
   MEMBER_DATA_LOST: setup({
     meaning: 'the data directory is empty or lacks a log, but the cluster relies on the votes stored there',
-    remedy: 'run `flotilla member remove ID` and `flotilla member add ID`, then start with `--join`',
+    remedy:
+      'run `flotilla member remove ID` and `flotilla member add ID`, move the data directory aside, start with `--join`, and run `flotilla member promote ID`',
   }),
   PEERS_UNREACHABLE: setup({
     meaning: 'bootstrap needs all --peers, and some are unreachable',
