@@ -31,7 +31,8 @@ describe('three directors of which two lose their machines under load', () => {
     await worker.sees(/^flotilla: ready role=worker/m);
     const { metadata } = await directors.client();
     const lease = await metadata.lease(60_000);
-    const { revision } = await metadata.put('leased', 'value', { lease });
+    await metadata.put('leased', 'value', { lease });
+    const { revision } = await metadata.put('plain', 'value');
     const writer = new SteadyWriter(metadata);
     await writer.writes(200);
 
@@ -47,10 +48,11 @@ describe('three directors of which two lose their machines under load', () => {
     expect(recovered.stdout).to.match(/last entry \d+ of term \d+/);
     await directors.start('d1', ...directors.peers());
 
-    // The client and its lease, the writer and the worker continue without reconfiguration.
+    // The client, the writer and the worker continue without reconfiguration. The client gives up its lease.
     await writer.writes(50);
-    expect(await metadata.get('leased')).to.deep.include({ modRevision: revision, lease: lease.id });
-    expect(lease.isHeld).to.equal(true);
+    expect(await metadata.get('plain')).to.include({ modRevision: revision });
+    expect(lease.isHeld).to.equal(false);
+    await until(async () => (await metadata.get('leased')) === undefined);
     await until(async () => (await directors.run(['call', 'text.count', '{"text":"a b"}'], ['d1'])).code === 0);
     // Writes that were acknowledged just before the end may be missing: d1 may not have received them.
     expect((await writer.missing()).length).to.be.at.most(5);
