@@ -5,7 +5,7 @@
  * Usage: `node dist/examples/metadata/main.js`
  */
 import { Cluster, type Director } from 'flotilla-rpc';
-import { ConfigCopy, increment, Ledger } from './recipes.js';
+import { followKeys, increment, Ledger } from './recipes.js';
 
 await using cluster = await Cluster.local({ directors: 3, workers: 0, services: [] });
 const client = await cluster.client();
@@ -29,12 +29,15 @@ const stores = [metadata, ...cluster.directors.map((director) => director.metada
 await Promise.all(stores.map(async (store) => await increment(store, 'visits', 10)));
 console.log(`transactions: ${(await metadata.get('visits'))?.text()} visits`);
 
-const copy = await ConfigCopy.of(other.metadata, 'config/');
+const copies = followKeys(other.metadata, 'config/');
+await copies.next(); // The first copy is read, and the changes below arrive through the watch.
 await metadata.put('config/region', 'south');
 await metadata.delete('config/limits');
-await copy.until((keys) => keys.get('config/region') === 'south' && !keys.has('config/limits'));
-console.log(`watch: ${copy.text}`);
-await copy.close();
+for await (const copy of copies) {
+  if (copy.has('config/limits')) continue;
+  console.log(`watch: ${[...copy].map(([key, value]) => `${key} is ${value}`).join(', ')}`);
+  break;
+}
 
 // ANCHOR: lease
 const lease = await metadata.lease(5_000);

@@ -1,4 +1,4 @@
-import type { Metadata } from 'flotilla-rpc';
+import { type Metadata, RpcError } from 'flotilla-rpc';
 
 // ANCHOR: change
 /** Increments a counter `steps` times. It is safe to run concurrently. */
@@ -17,52 +17,29 @@ export async function increment(metadata: Metadata, key: string, steps: number):
 // ANCHOR_END: change
 
 // ANCHOR: copy
-/** A local copy of all keys with a prefix, which is kept up to date by a watch. */
-export class ConfigCopy {
-  private readonly keys = new Map<string, string>();
-  private readonly ending = new AbortController();
-  private following: Promise<void> = Promise.resolve();
-  private changed: () => void = () => undefined;
-
-  static async of(metadata: Metadata, prefix: string): Promise<ConfigCopy> {
-    const copy = new ConfigCopy();
-    let revision = 0;
-    for await (const page of metadata.pages({ prefix })) {
-      for (const entry of page.items) copy.keys.set(entry.key, entry.text());
-      revision = page.revision;
+/** Yields a local copy of all keys with a prefix, and again after every change. */
+export async function* followKeys(metadata: Metadata, prefix: string): AsyncGenerator<ReadonlyMap<string, string>> {
+  for (;;) {
+    try {
+      const copy = new Map<string, string>();
+      let revision = 0;
+      for await (const page of metadata.pages({ prefix })) {
+        for (const entry of page.items) copy.set(entry.key, entry.text());
+        revision = page.revision;
+      }
+      yield copy;
+      for await (const { key, entry } of metadata.watch({ prefix }, { fromRevision: revision + 1 })) {
+        if (entry === undefined) copy.delete(key);
+        else copy.set(key, entry.text());
+        yield copy;
+      }
+      return;
+    } catch (error) {
+      if (!(error instanceof RpcError && error.reason === 'KV_COMPACTED')) throw error;
     }
-    // The watch begins after the revision that was read, so that no change is missed or applied twice.
-    copy.following = copy.follow(metadata, prefix, revision + 1);
-    return copy;
-  }
-
-  private async follow(metadata: Metadata, prefix: string, fromRevision: number): Promise<void> {
-    for await (const { key, entry } of metadata.watch({ prefix }, { fromRevision, signal: this.ending.signal })) {
-      if (entry === undefined) this.keys.delete(key);
-      else this.keys.set(key, entry.text());
-      this.changed();
-    }
-  }
-  // ANCHOR_END: copy
-
-  get text(): string {
-    return [...this.keys].map(([key, value]) => `${key} is ${value}`).join(', ');
-  }
-
-  /** Waits until `condition` holds for the copy. */
-  async until(condition: (keys: ReadonlyMap<string, string>) => boolean): Promise<void> {
-    while (!condition(this.keys)) {
-      await new Promise<void>((resolve) => {
-        this.changed = resolve;
-      });
-    }
-  }
-
-  async close(): Promise<void> {
-    this.ending.abort();
-    await this.following;
   }
 }
+// ANCHOR_END: copy
 
 // ANCHOR: ledger
 /** A resource protected by a lock. It rejects any fencing token lower than one that it has seen. */
