@@ -136,7 +136,8 @@ export class DiskLogStore implements LogStore {
       await this.spare.removeUnfinished();
       await this.recycled.adopt(names);
       if (last === undefined) await this.roll(EMPTY_BATCH);
-      else await markNewestSegment(this.files, this.writer);
+      // An offline command may never sync the directory again.
+      else if (await markNewestSegment(this.files, this.writer)) await this.files.syncDirectory();
       if ((recovered.unconfirmed?.bytes.length ?? 0) > RECORD_HEAD_BYTES) this.sealTimer.noteWrite();
       const wasTruncated = recovered.tornTail !== undefined || this.options.wasJournalTruncated === true;
       return wasTruncated ? { ...recovered.stored, mayLackEntries: true } : recovered.stored;

@@ -9,8 +9,10 @@ import type { FileSystem } from '../files/file-system.js';
  * next one. Without this marker, a log whose end was deleted would look complete.
  *
  * Call it once the segment's name is durable. The marker may then lag behind, but is never ahead, so it needs no fsync.
+ *
+ * @returns whether the marker was missing or outdated
  */
-export async function markNewestSegment(files: FileSystem, { sequence, segmentBytes }: LogWriter): Promise<void> {
+export async function markNewestSegment(files: FileSystem, { sequence, segmentBytes }: LogWriter): Promise<boolean> {
   const name = `newest-${sequence}-${segmentBytes}`;
   const previous = (await files.list()).find((each) => MARKER.test(each));
   try {
@@ -19,6 +21,7 @@ export async function markNewestSegment(files: FileSystem, { sequence, segmentBy
   } catch (error) {
     if (!isDiskFull(error)) throw error;
   }
+  return previous !== name;
 }
 
 /** @throws LogDamage when the log ends before a marker among `names`, the files in `path`. Copying twice leaves two markers. */
