@@ -181,12 +181,12 @@ step_long() {
 }
 
 step_chaos() {
-  local step turn
+  local each turn
   take_seed
   # Each transport gets another schedule, and the next pair of incidents.
   turn=$seed
-  for step in $CHAOS; do
-    if [ "$step" = "chaos-$1" ]; then break; fi
+  for each in $CHAOS; do
+    if [ "$each" = "chaos-$1" ]; then break; fi
     turn=$((turn + 1))
   done
   chaos "$1" --seed "$seed-$1" --minutes 0.5 --faults "storm,${INCIDENTS[turn % ${#INCIDENTS[@]}]}"
