@@ -79,6 +79,8 @@ export class LeaderRoute {
   /** Call this when a request for the leader has failed at `director`. */
   onFailure(director: KnownDirector, error: RpcError): void {
     if (!mayWorkElsewhere(error) || this.checkLost(director, error)) return;
+    // Slowness is no reason to move: another director would pass the calls on to the same leader, which then has them twice.
+    if (error.reason === 'DEADLINE' || (error.reason === 'OVERLOADED' && director === this.leader)) return;
     // An overloaded leader rejects the jobs of all workers, whose handshakes with other directors would add to the load.
     if (!this.isDirect && error.reason !== 'NO_LEADER') return;
     director.isSuspected = true;

@@ -34,7 +34,7 @@ export async function simulateWrites(seed: number, given: Partial<WriteProgram> 
   expect(shedding, `shedding does no harm in ${JSON.stringify(program)}`).to.be.at.least(0.9 * plain);
 }
 
-async function countSuccesses(seed: number, program: WriteProgram, loadShedding: boolean): Promise<number> {
+export async function countSuccesses(seed: number, program: WriteProgram, loadShedding: boolean): Promise<number> {
   const cluster = new SimulatedCluster(`writes ${seed}`, { rpc: { loadShedding } }, 2 ** 20);
   const directors = await cluster.directors(3);
   const clients = Array.from({ length: program.clients }, (_, at) => cluster.client(`c${at}`));

@@ -5,7 +5,7 @@ import { ClientCall } from '../../../src/rpc/channel/call.js';
 import { isShed } from '../../../src/rpc/index.js';
 import { SimulatedCluster } from '../cluster/simulated-cluster.js';
 import { around } from '../queue/mutants.js';
-import { simulateWrites } from './metadata-writes-simulation.js';
+import { countSuccesses, simulateWrites } from './metadata-writes-simulation.js';
 
 async function overloadStore(options: Options) {
   const cluster = new SimulatedCluster('shed writes', options, 2 ** 20);
@@ -13,7 +13,7 @@ async function overloadStore(options: Options) {
   const client = cluster.client();
   await cluster.run(client.metadata.put('key', ''));
   for (const director of directors)
-    Object.assign(Reflect.get(cluster.diskOf(director), 'options'), { latencyMs: () => 70 });
+    Object.assign(Reflect.get(cluster.diskOf(director), 'options'), { latencyMs: () => 45 });
   await cluster.run(client.metadata.put('key', ''));
   const errors: RpcError[] = [];
   for (let step = 0; step < 80; step += 1) {
@@ -36,6 +36,12 @@ describe('overload: writes to the key-value store', () => {
 
   it('succeed as often as without shedding if the disks are slow', () =>
     simulateWrites(1, { ...program, fault: 'slowDisks', timeoutMs: 1_000 }));
+
+  it('stay at a slow leader although some time out', async () => {
+    const slow = { ...program, fault: 'slowDisks', perSecond: 50, timeoutMs: 1_000 } as const;
+    // Of 300 writes, 25 precede the fault. A client that moves its writes after each timeout completes hardly any others.
+    expect(await countSuccesses(1, slow, false)).to.be.above(100);
+  });
 
   it('keep their order if stalled disks leave the cluster without a leader', () =>
     simulateWrites(1, { ...program, fault: 'stalledDisks', timeoutMs: 10_000 }));
