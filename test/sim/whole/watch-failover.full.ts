@@ -1,3 +1,4 @@
+import { KnownDirector } from '../../../src/discovery/known-director.js';
 import { WatchSilence } from '../../../src/metadata/client/watches/remote-watches.js';
 import { expose, seedsUpTo } from '../mutant-seeds.js';
 import { type Mutant, replace } from '../mutation.js';
@@ -10,7 +11,16 @@ import { World } from './world.js';
 const STAYING: Mutant = {
   name: 'stay at a silent director',
   breaks: /the watches of c\d+ have received no change/,
-  install: () => replace(WatchSilence.prototype, 'add', () => () => undefined),
+  // A watch leaves by its own timer, or when another part of the node has lost the director.
+  install: () => {
+    const restores = [
+      replace(WatchSilence.prototype, 'add', () => () => undefined),
+      replace(KnownDirector.prototype, 'abandon', () => undefined),
+    ];
+    return () => {
+      for (const restore of restores) restore();
+    };
+  },
 };
 
 describe('watches of keys', () => {
