@@ -134,6 +134,14 @@ export class LeaseTable {
     return lease !== undefined && lease.expiresAtMs <= this.clockMs ? lease : undefined;
   }
 
+  /** The leases that have expired at a cluster time, in the order of their expiry. */
+  *expiredAt(nowMs: number): Generator<Lease> {
+    for (const [lease] of this.deadlines.entries()) {
+      if (lease.expiresAtMs > nowMs) return;
+      yield lease;
+    }
+  }
+
   /** Cluster time at which the next lease expires; `Infinity` without leases. */
   nextExpiryMs(): number {
     return this.deadlines.first()?.[0].expiresAtMs ?? Number.POSITIVE_INFINITY;
