@@ -172,14 +172,13 @@ export class RaftCore {
     this.advance(nowMs);
     const progress = this.node.leadership?.peers.get(to);
     if (progress?.state !== 'snapshot') return;
-    if (isDelivered) progress.becomeProbe();
-    else progress.failSnapshot();
+    progress.becomeProbe(isDelivered ? progress.pendingSnapshot : progress.match);
     progress.isPaused = true; // until the member answers the snapshot or a heartbeat
   }
 
   /**
-   * Messages to `to` have certainly been lost, because a connection broke. The leader probes where to resume. Returns
-   * false when there is nothing to do.
+   * Messages to `to` may have been lost, because a link broke or its queue was full. The leader sends no entries until it
+   * knows which have arrived. Returns false when there is nothing to do.
    */
   reportUnreachable(to: MemberId, nowMs: number): boolean {
     this.advance(nowMs);

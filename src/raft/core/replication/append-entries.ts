@@ -134,15 +134,15 @@ export function onAppendReject(
   progress.activeMs = node.nowMs;
   const agreement = hint.term > 0 ? node.log.agreementHint(hint.index, hint.term).index : hint.index;
   const before = progress.match;
-  progress.rejected(rejected, agreement);
+  progress.rejected(rejected, agreement, node.log.termAt(agreement) === hint.term);
   if (progress.match < before)
     reportViolation(node, from, `it acknowledged index ${before}, but its log matches only up to ${agreement}`);
 }
 
 function resumeReplication(node: RaftNode, progress: FollowerProgress): void {
   if (progress.state === 'replicate') progress.inFlights.freeTo(progress.match);
-  else if (progress.state === 'probe') progress.becomeReplicate();
-  // The member may have installed a different snapshot from the one sent. The leader's log only has to continue from
-  // there.
-  else if (logIndex(progress.match + 1) >= node.log.firstIndex) progress.becomeReplicate();
+  // A probe waits for the entries in flight before it. The member may have installed a different snapshot from the one
+  // sent: the leader's log only has to continue from there.
+  else if (progress.match + 1 >= (progress.state === 'probe' ? progress.next : node.log.firstIndex))
+    progress.becomeReplicate();
 }

@@ -6,13 +6,18 @@ import type { RaftOptions } from '../options.js';
 /**
  * How the leader replicates to a member:
  *
- * - `probe`: it does not know up to where the logs are equal, and sends one append at a time to find out
+ * - `probe`: it asks whether the member has the entry before `next`, and waits for the answer
  * - `replicate`: it sends appends without waiting for the acknowledgements of earlier ones
  * - `snapshot`: the member needs a snapshot, and gets no appends until it has one
  */
 export type ProgressState = 'probe' | 'replicate' | 'snapshot';
 
-/** What the leader knows about the log of one other member. Invariant: `match < next`. */
+/**
+ * What the leader knows about the log of one other member. Invariant: `match < next`.
+ *
+ * Appends and their answers arrive in order, but heartbeats overtake them by any amount of time. So only a rejection
+ * shows that entries were lost. Any other sign of loss causes an append without entries, which follows those in flight.
+ */
 export class FollowerProgress {
   /** The last entry that the member has stored durably, as far as it has acknowledged. */
   match = logIndex(0);
@@ -29,6 +34,8 @@ export class FollowerProgress {
   diskStall: DiskStall | undefined;
   /** In state `probe`: an append was sent. The next one waits until the member answers it or a heartbeat. */
   isPaused = false;
+  /** In state `probe`: a rejection has shown where the logs match, and no entries were sent since. */
+  mayProbeWithEntries = false;
   /** An append without entries is due, to find out whether earlier ones were lost. */
   isPingDue = false;
   /** The last heartbeat round that the member has answered. */
@@ -73,11 +80,11 @@ export class FollowerProgress {
     return nowMs - this.activeMs < this.electionTimeoutMs;
   }
 
-  becomeProbe(): void {
-    const known = this.state === 'snapshot' ? maxIndex(this.match, this.pendingSnapshot) : this.match;
+  /** Asks whether the member has the entry at `index`, by default the last one that it was sent. */
+  becomeProbe(index = logIndex(this.next - 1)): void {
     this.enter('probe');
-    this.next = logIndex(known + 1);
-    this.sentCommit = minIndex(this.sentCommit, known);
+    this.next = logIndex(maxIndex(this.match, index) + 1);
+    this.sentCommit = minIndex(this.sentCommit, logIndex(this.next - 1));
   }
 
   becomeReplicate(): void {
@@ -92,12 +99,6 @@ export class FollowerProgress {
     this.sentCommit = index;
   }
 
-  /** The transfer of the snapshot has failed. */
-  failSnapshot(): void {
-    this.pendingSnapshot = logIndex(0);
-    this.becomeProbe();
-  }
-
   /** An append was sent at `nowMs`, during the heartbeat round `round`. */
   sent(entries: readonly LogEntry[], bytes: number, commit: LogIndex, round: number, nowMs: number): void {
     this.sentCommit = commit;
@@ -105,6 +106,7 @@ export class FollowerProgress {
     this.isPingDue = false;
     if (this.state === 'probe') {
       this.isPaused = true;
+      this.mayProbeWithEntries = false;
       return;
     }
     const last = entries.at(-1);
@@ -116,7 +118,7 @@ export class FollowerProgress {
 
   /**
    * The member answered heartbeat `round`. If that was sent after the last append, and there are entries without an
-   * acknowledgement, they were probably lost. An append without entries finds out. It is sent even when the limits of
+   * acknowledgement, they are slow or lost. An append without entries finds out. It is sent even when the limits of
    * `inFlights` are reached, because all of those appends may be lost.
    */
   answered(round: number, lastIndex: LogIndex): void {
@@ -142,30 +144,25 @@ export class FollowerProgress {
     if (index > this.match) {
       this.match = index;
       this.next = maxIndex(this.next, logIndex(index + 1));
-      this.isPaused = false;
       this.isPingDue = false; // the answer to a heartbeat has only overtaken this one
     }
     return hasAdvanced;
   }
 
   /**
-   * The member does not have the entry at `rejected`; the logs are equal up to `agreement` at most. Outdated answers
-   * change nothing.
+   * The member does not have the entry at `rejected`; the logs are equal up to `agreement` at most, or exactly if
+   * `isExact`. Outdated answers change nothing.
    *
    * `match` decreases when the member has lost entries that it had acknowledged, in a crash with `memFirst` or by a
    * damaged disk. This is safe, because the leader's commit index stays as it is. Without it, the member would reject
    * every further append, and could never catch up.
    */
-  rejected(rejected: LogIndex, agreement: LogIndex): void {
-    if (this.state === 'replicate') {
-      if (rejected > this.match) this.becomeProbe();
-      return;
-    }
-    if (this.state === 'snapshot' || this.next - 1 !== rejected) return;
-    this.match = minIndex(this.match, agreement);
-    this.next = maxIndex(minIndex(rejected, logIndex(agreement + 1)), logIndex(this.match + 1));
-    this.sentCommit = minIndex(this.sentCommit, logIndex(this.next - 1));
-    this.isPaused = false;
+  rejected(rejected: LogIndex, agreement: LogIndex, isExact: boolean): void {
+    const isCurrent = this.state === 'probe' ? rejected === this.next - 1 : rejected > this.match;
+    if (this.state === 'snapshot' || !isCurrent) return;
+    if (rejected === this.match) this.match = minIndex(this.match, agreement);
+    this.becomeProbe(minIndex(logIndex(rejected - 1), agreement));
+    this.mayProbeWithEntries = isExact && agreement >= this.match;
   }
 
   /**
@@ -188,6 +185,7 @@ export class FollowerProgress {
   private enter(state: ProgressState): void {
     this.state = state;
     this.isPaused = false;
+    this.mayProbeWithEntries = false;
     this.isPingDue = false;
     this.pendingSnapshot = logIndex(0);
     this.inFlights.clear();

@@ -24,21 +24,30 @@ export function mayNeedAppend(node: RaftNode, progress: FollowerProgress): boole
 /** Sends one message, if one is due. Returns whether another one may follow immediately. */
 function sendAppend(node: RaftNode, leadership: Leadership, to: MemberId, progress: FollowerProgress): boolean {
   if (isStopped(progress)) return false;
-  const { log, options } = node;
+  const { log } = node;
   const index = logIndex(progress.next - 1);
   const previousTerm = log.termAt(index);
   if (previousTerm === undefined) {
     sendSnapshot(node, leadership, to, progress);
     return false;
   }
-  // A full disk answers no probe, so the same entries would follow every heartbeat.
-  const isOpen = progress.state === 'probe' ? progress.diskStall === undefined : !progress.inFlights.isFull;
-  const entries = isOpen ? log.slice(progress.next, log.lastIndex, options.appendBytesMax) : NOTHING;
+  const entries = entriesFor(node, progress);
   if (entries.length === 0 && !isEmptyAppendDue(node, progress)) return false;
   const previous = { index, term: previousTerm };
   node.outbox.now({ type: 'appendRequest', to, term: node.term, previous, entries, commit: log.commit });
   progress.sent(entries, bytesOf(entries), log.commit, leadership.rounds.current, node.nowMs);
   return entries.length > 0 && progress.state === 'replicate';
+}
+
+/**
+ * A probe is repeated until it is answered, and a slow link delivers every copy. So it normally carries no payload. It
+ * does carry a no-op entry, which saves a new leader a round trip, and exposes a member whose committed log differs.
+ */
+function entriesFor({ log, options }: RaftNode, progress: FollowerProgress): readonly LogEntry[] {
+  const { state, next, inFlights } = progress;
+  if (state === 'probe' && !progress.mayProbeWithEntries)
+    return log.slice(next, next, 0).filter(({ type }) => type === 'noop');
+  return inFlights.isFull ? NOTHING : log.slice(next, log.lastIndex, options.appendBytesMax);
 }
 
 function isStopped({ state, isPaused }: FollowerProgress): boolean {

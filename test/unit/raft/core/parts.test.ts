@@ -118,7 +118,7 @@ describe('raft progress', () => {
     expect(progress.isPingDue, 'that heartbeat was sent before the appends').to.equal(false);
     progress.answered(8, logIndex(2));
     expect(progress.isPingDue).to.equal(true);
-    progress.rejected(logIndex(2), logIndex(0));
+    progress.rejected(logIndex(2), logIndex(0), true);
     expect([progress.state, progress.next, progress.inFlights.count]).to.deep.equal(['probe', 1, 0]);
   });
 
@@ -137,7 +137,7 @@ describe('raft progress', () => {
     const progress = new FollowerProgress(logIndex(4), 0, testRaftOptions());
     progress.accepted(logIndex(4));
     progress.becomeReplicate();
-    progress.rejected(logIndex(3), logIndex(1));
+    progress.rejected(logIndex(3), logIndex(1), true);
     expect([progress.state, progress.match, progress.next]).to.deep.equal(['replicate', 4, 5]);
   });
 
@@ -145,7 +145,7 @@ describe('raft progress', () => {
     const progress = new FollowerProgress(logIndex(9), 0, testRaftOptions());
     progress.accepted(logIndex(9));
     progress.becomeProbe();
-    progress.rejected(logIndex(9), logIndex(6));
+    progress.rejected(logIndex(9), logIndex(6), true);
     expect([progress.match, progress.next, progress.isPaused]).to.deep.equal([6, 7, false]);
   });
 

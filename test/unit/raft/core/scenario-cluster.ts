@@ -104,6 +104,10 @@ export class ScenarioCluster {
       this.node(id).core.reportNodeChange(() => heardMs, this.nowMs);
       this.node(id).pump(this.nowMs);
     },
+    unreachable: ([id, to]) => {
+      this.node(id).core.reportUnreachable(memberId(Number(to)), this.nowMs);
+      this.node(id).pump(this.nowMs);
+    },
     crash: ([id]) => {
       this.down.add(Number(id));
       this.pool = this.pool.filter(({ from, message }) => from !== Number(id) && message.to !== Number(id));
