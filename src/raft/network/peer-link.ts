@@ -1,4 +1,5 @@
 import { RpcError } from '../../base/index.js';
+import type { Headers } from '../../rpc/index.js';
 import type { HandoverNote } from '../group/network.js';
 import { type MessageEnvelope, messageBytesAt, readMessages } from './decode-messages.js';
 import { FrameQueue } from './frame-queue.js';
@@ -48,6 +49,8 @@ export class PeerLink {
   readonly out: FrameQueue;
   /** The hello of the peer; `undefined` until it arrives. */
   hello: LinkHello | undefined;
+  /** The headers of the peer, which precede its hello. */
+  headers: Headers | undefined;
   /** When a message was sent after which nothing has arrived on this link; 0 when there is no such message. */
   unansweredMs = 0;
   /** When the peer was pinged; 0 when no ping is unanswered. */

@@ -1,5 +1,5 @@
 import { assert, type NodeId, RpcError } from '../../base/index.js';
-import { type CallContext, type Implementation, implement } from '../../rpc/index.js';
+import { type CallContext, type Headers, type Implementation, implement } from '../../rpc/index.js';
 import { queueMicrotask } from '../../system/index.js';
 import type { InstallSnapshot, RaftMessage } from '../core/message.js';
 import { GroupScheduler } from '../group/group-scheduler.js';
@@ -110,6 +110,11 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
   /** Whether the peer has answered on the current connection. */
   isConnected(node: NodeId): boolean {
     return this.peers.get(node)?.isConnected ?? false;
+  }
+
+  /** See `Peer.headers`. */
+  headersOf(node: NodeId): Headers | undefined {
+    return this.peers.get(node)?.headers;
   }
 
   // RaftNetwork
@@ -301,7 +306,8 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
     const from = callingDirector(context);
     if (this.isClosed || this.isDraining) throw RpcError.of('DRAINING', `${this.node} is draining`);
     if (from === this.node) throw RpcError.of('FORBIDDEN', `${from} called itself`);
-    return this.peer(from).accept(frames);
+    for (const [name, value] of Object.entries(this.parts.headers ?? {})) context.setHeader(name, value);
+    return this.peer(from).accept(frames, context.headers);
   }
 
   private onPropose(input: unknown, context: CallContext): Promise<Uint8Array> {

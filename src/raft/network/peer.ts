@@ -11,7 +11,14 @@ import {
   type SocketAddress,
   sameAddress,
 } from '../../base/index.js';
-import { backoffMs, type ChannelLease, type ChannelPool, methodRef, type NodeChannel } from '../../rpc/index.js';
+import {
+  backoffMs,
+  type ChannelLease,
+  type ChannelPool,
+  type Headers,
+  methodRef,
+  type NodeChannel,
+} from '../../rpc/index.js';
 import type { RaftMessage } from '../core/message.js';
 import { traitsOf } from '../core/message-traits.js';
 import type { HandoverNote } from '../group/network.js';
@@ -46,6 +53,8 @@ export interface LocalDirector {
   addressOf(node: NodeId): SocketAddress | undefined;
   /** The address at which this director listens. It is advertised to peers. */
   readonly selfAddress?: SocketAddress | undefined;
+  /** Sent at the start of each link, in both directions; see {@link Peer.headers}. */
+  readonly headers?: Headers | undefined;
   /** Called whenever a peer advertises its address, even when it is the same as before. */
   readonly onPeerAddress?: ((node: NodeId, address: SocketAddress) => void) | undefined;
   /** Called when a director of another cluster has sent its hello. */
@@ -87,6 +96,8 @@ export class Peer implements PeerLinkOwner {
   readonly node: NodeId;
   /** Messages wait for the next `flush`. */
   isDirty = false;
+  /** The `LocalDirector.headers` that came with the peer's last hello. They are kept while it is unreachable. */
+  headers: Headers | undefined;
   private readonly local: LocalDirector;
   private readonly network: PeerOwner;
   private readonly batches: { readonly control: OutgoingBatch; readonly data: OutgoingData };
@@ -180,9 +191,10 @@ export class Peer implements PeerLinkOwner {
   }
 
   /** Accepts a link that the peer has opened. Returns the frames for the peer. */
-  accept(frames: AsyncIterable<unknown>): AsyncIterable<Uint8Array> {
+  accept(frames: AsyncIterable<unknown>, headers: Headers): AsyncIterable<Uint8Array> {
     if (this.links.size >= LINKS_MAX) throw RpcError.of('OVERLOADED', `${this.node} already has ${LINKS_MAX} links`);
     const link = new PeerLink(this, 'control', false);
+    link.headers = headers;
     this.links.add(link);
     void link.read(frames);
     return link.out;
@@ -238,6 +250,7 @@ export class Peer implements PeerLinkOwner {
     }
     if (this.instance !== undefined && this.instance !== hello.instance) this.onRestarted(link, hello.instance);
     this.instance = hello.instance;
+    this.headers = link.headers;
     this.failures = 0;
     this.retryMs = 0;
     this.logged.clear();
@@ -345,8 +358,11 @@ export class Peer implements PeerLinkOwner {
       this.dialed[trafficClass] = link;
       link.out.push(this.helloFor(trafficClass));
       link.unansweredMs = nowMs;
+      const onHeaders = (received: Headers): void => {
+        link.headers = received;
+      };
       const options = { priority: trafficClass, timeoutMs: 0, compress: this.local.options.compressAboveBytes };
-      void link.read(channel.bidiStream(LINK, link.out, options));
+      void link.read(channel.bidiStream(LINK, link.out, { headers: this.local.headers, onHeaders, ...options }));
     }
   }
 
