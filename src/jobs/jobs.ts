@@ -32,6 +32,7 @@ import { JOB_HEADER, parseJobHeader } from './protocol/job-header.js';
 import { idConflict, type ParentRef, type SubmitRequest } from './protocol/messages.js';
 import type { JobQueueStatus, JobSettings, JobStatus } from './protocol/status.js';
 import { changeJobs } from './selection.js';
+import { submitInParts } from './staged-submit.js';
 
 export type {
   JobAttempt,
@@ -127,7 +128,7 @@ export interface JobMethod<In = unknown, Out = unknown> {
    *   with nothing stored; `NO_LEADER` after 20 s without one, where `maybeExecuted` says whether the job may be stored
    */
   (input: In, options?: SubmitOptions): Promise<Job<Out>>;
-  /** Submits up to 1,000 jobs in one request, in order. If one is rejected, none is stored. `options` are their defaults. */
+  /** Submits up to 1,000 jobs, in order. If one is rejected, none is stored. `options` are their defaults. */
   all(items: Iterable<JobItem<In>>, options?: Omit<SubmitOptions, 'id'>): Promise<Job<Out>[]>;
   /** Returns the handle of a job. It makes no request. */
   get(id: string): Job<Out>;
@@ -208,7 +209,7 @@ async function submitJobs(
   const send = async (part: SubmitRequest): Promise<Job[]> => {
     // Only the id of a job tells the leader that it has applied a transaction already.
     const idempotent = part.jobs.length === 0 && transaction !== undefined ? false : undefined;
-    const reply = await directors.submit(part, { headers, signal, idempotent });
+    const reply = await submitInParts(directors, part, { headers, signal, idempotent });
     const { areNew, stamps, otherHeaders } = 'areNew' in reply ? reply : { areNew: reply };
     return part.jobs.map(({ id }, at) => {
       const job = { method: part.method, id };

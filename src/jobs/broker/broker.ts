@@ -113,6 +113,10 @@ export class JobBroker {
       this.dispatch();
       return await reply;
     }
+    if (request.operation === 'stage') {
+      this.submissions.staged.add(request.input, peer);
+      return {};
+    }
     const answer = this.answer(request, peer, headers, signal);
     // Before the first await, so that a new job and its claim share one write.
     this.dispatch();

@@ -76,6 +76,9 @@ const submission = v.object({
   leaseMs: v.optional(number(10_000, 86_400_000)),
 });
 
+const submissions = list(submission, LIMITS.jobsPerRequestMax);
+const staged = v.object({ upload: token, parts: number(1, LIMITS.jobsPerRequestMax, true) });
+
 const error = v.object({
   code: v.picklist(RPC_CODES),
   reason: token,
@@ -116,7 +119,7 @@ const tokens = list(token, 4 * LIMITS.jobsPerWorkerMax);
 const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
   submit: v.object({
     method,
-    jobs: list(submission, LIMITS.jobsPerRequestMax),
+    jobs: v.lazy((jobs) => (isRecord(jobs) && 'upload' in jobs ? staged : submissions)),
     transaction: v.optional(message),
     requestId: v.optional(count),
     copy: v.optional(count),
@@ -124,6 +127,7 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
     withStamps: v.boolean(),
     matchBy: v.optional(v.picklist(['input', 'id'])),
   }),
+  stage: v.object({ method, upload: token, part: count, jobs: v.pipe(submissions, v.nonEmpty('must not be empty')) }),
   wait: v.object({
     isBrief: v.optional(v.boolean()),
     jobs: list(

@@ -8,6 +8,7 @@ import {
   idConflict,
   type JobRef,
   type JobSubmission,
+  type StagedSubmit,
   type SubmitReply,
   type SubmitRequest,
   toSubmitter,
@@ -34,9 +35,11 @@ import {
   submitterOf,
 } from './record.js';
 import { encodeRecord } from './record-codec.js';
+import { StagedJobs } from './staged-jobs.js';
 
 /** Admits new jobs within the quota, and stores them. */
 export class Submissions {
+  readonly staged: StagedJobs;
   private readonly deps: BrokerDependencies;
   private readonly table: JobTable;
   /** The keys of the jobs whose transaction is being committed. They are not in the table yet. */
@@ -46,6 +49,7 @@ export class Submissions {
   private readonly duplicates: Duplicates;
 
   constructor(deps: BrokerDependencies, table: JobTable, quota: JobQuota, families: Families, duplicates: Duplicates) {
+    this.staged = new StagedJobs(deps.clock, quota);
     this.quota = quota;
     this.deps = deps;
     this.table = table;
@@ -54,11 +58,14 @@ export class Submissions {
   }
 
   /** The caller waits for the journal. @throws RpcError `JOBS_FULL`, `JOB_ID_CONFLICT`, `JOB_CONDITION_FAILED` */
-  async submit(request: SubmitRequest, peer: CallPeer, headers: Headers): Promise<SubmitReply> {
+  async submit(given: SubmitRequest | StagedSubmit, peer: CallPeer, headers: Headers): Promise<SubmitReply> {
     const { table, families, duplicates } = this;
-    const { method, jobs, transaction } = request;
+    const { method, transaction } = given;
+    const jobs = 'upload' in given.jobs ? this.staged.jobsOf(given.jobs, peer) : given.jobs;
+    const request = { ...given, jobs };
     for (let wait = this.obstacle(method, jobs); wait !== undefined; wait = this.obstacle(method, jobs)) await wait;
     table.copies.admit(request, jobs[0]?.id);
+    if ('upload' in given.jobs) this.staged.release(given.jobs.upload, peer);
     const attempt = request.parent && families.attemptOf(request.parent, peer);
     if (attempt !== undefined) this.quota.checkWrite();
     const origin = this.originOf(request, peer, headers, attempt);

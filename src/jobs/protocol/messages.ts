@@ -15,7 +15,9 @@ import type { JobAttempt, JobError, JobPriority, JobQueueStatus, JobSettings, Jo
 /** Every director serves it, and forwards to the leader. Each call may be retried. */
 export const JobService = defineService('flotilla.jobs', {
   /** The headers of this call become those of the jobs. */
-  submit: ofUsers<SubmitRequest, SubmitReply>({ requestId: 'given' }),
+  submit: ofUsers<SubmitRequest | StagedSubmit, SubmitReply>({ requestId: 'given' }),
+  /** Sends some jobs of a later submit. It stores nothing. */
+  stage: ofUsers<StageRequest, object>(),
   /** Replies when one of the jobs has ended or has other progress than `seen`, or after {@link HOLD_MS}. */
   wait: ofUsers<WaitRequest, readonly JobUpdate[]>({ isLongPoll: true }),
   get: ofUsers<GetRequest, JobUpdate>(),
@@ -92,6 +94,23 @@ export interface SubmitRequest extends RequestCopy {
   readonly withStamps: boolean;
   /** See `SubmitOptions`. */
   readonly matchBy?: 'input' | 'id' | undefined;
+}
+
+/** A submit whose jobs have been staged. */
+export type StagedSubmit = Omit<SubmitRequest, 'jobs'> & { readonly jobs: StagedRef };
+
+export interface StagedRef {
+  readonly upload: string;
+  readonly parts: number;
+}
+
+export interface StageRequest {
+  readonly method: string;
+  /** A random id that the parts of one submit share. */
+  readonly upload: string;
+  /** Counts from 0. */
+  readonly part: number;
+  readonly jobs: readonly JobSubmission[];
 }
 
 /** Says whether each job is new. A leader may send stamps only to a parent, and report a child's conflict as `null`. */
