@@ -203,7 +203,7 @@ export const CONSENSUS_REASONS = {
     arrived: 'atHandler',
     againstPeer: false,
     passing: 'no',
-    meaning: 'the command was already executed, but its stored reply has been evicted',
+    meaning: 'the command was already executed, but its results are no longer available',
     remedy: 'read the state to check; acknowledge replies sooner',
   },
   LOCK_LOST: {

@@ -1,14 +1,4 @@
-import {
-  contains,
-  type DeleteOp,
-  type MetadataUser,
-  overlap,
-  singleKey,
-  type TxnCommand,
-  type TxnOp,
-  type TxnOpReply,
-  type TxnReply,
-} from '../../metadata/index.js';
+import type { DeleteOp, ExecutedCommand, MetadataUser, RangeOp } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError } from '../errors.js';
 import { type GrpcCall, LargeResponse } from '../grpc/method.js';
@@ -23,37 +13,27 @@ import { readPages } from './read-pages.js';
 type Header = Draft<typeof pb.ResponseHeader>;
 
 /**
- * Completes the results of an executed command that did not fit into the reply of the store. They are read from the history, in parts:
- * from the state before the command, or from the state after it.
+ * Completes the results of an executed command that did not fit into the reply of the store. They are read from the history, in parts.
  */
 export class LargeResults {
   private readonly context: EtcdContext;
   private readonly call: GrpcCall<MetadataUser>;
-  /** The operations that were executed, in order. */
-  private readonly ops: readonly TxnOp[];
-  private readonly before: number;
-  private readonly after: number;
+  private readonly executed: ExecutedCommand;
   private bytes = 0;
 
-  /** @param revisions those before and after the command, which are equal if it has changed nothing */
-  constructor(
-    context: EtcdContext,
-    call: GrpcCall<MetadataUser>,
-    ops: readonly TxnOp[],
-    revisions: { readonly before: number; readonly after: number },
-  ) {
+  constructor(context: EtcdContext, call: GrpcCall<MetadataUser>, executed: ExecutedCommand) {
     this.context = context;
     this.call = call;
-    this.ops = ops;
-    this.before = revisions.before;
-    this.after = revisions.after;
+    this.executed = executed;
   }
 
   /** The RangeResponse of a read. @throws GrpcError */
-  range(op: TxnOp & { type: 'range' }, request: pb.RangeRequestMessage, header: Header): Promise<LargeResponse> {
+  range(op: RangeOp, request: pb.RangeRequestMessage, header: Header): Promise<LargeResponse> {
     const { context, call } = this;
     return this.read(async () => {
-      const past = { ...op, revision: op.revision === 0 ? this.revisionSeenBy(op) : op.revision };
+      const revision = op.revision || this.executed.revisionSeenBy(op);
+      if (revision === undefined) throw etcdError('requestTooLarge');
+      const past = { ...op, revision };
       const first = await context.schedule(call, () => context.read(past, call.user));
       const response = await new LargeRange(context, { request, op: past, header }, call).answer(first);
       this.count(response.bytes);
@@ -64,11 +44,10 @@ export class LargeResults {
   /** The DeleteRangeResponse of a deletion, with all previous values. @throws GrpcError */
   deletion(op: DeleteOp, deleted: number, header: Header): Promise<LargeResponse> {
     const { context, call } = this;
-    const earlier = this.ops.slice(0, this.ops.indexOf(op)).flatMap((one) => (one.type === 'delete' ? one.range : []));
     const parts = [encodeMessage(pb.DeleteRangeResponse, { header, deleted })];
     return this.read(async () => {
-      await readPages(context, { range: op.range, revision: this.before }, call, (items) => {
-        const own = items.filter(({ key }) => !earlier.some((range) => contains(range, key)));
+      await readPages(context, { range: op.range, revision: this.executed.before }, call, (items) => {
+        const own = this.executed.deletedBy(op, items);
         const part = encodeMessage(pb.DeleteRangeResponse, {
           prev_kvs: own.map((item) => keyValueOf(item, this.context.leaseIds)),
         });
@@ -84,21 +63,11 @@ export class LargeResults {
     try {
       return await context.queueLargeRead(call, read);
     } catch (cause) {
-      if (this.before === this.after || !(cause instanceof GrpcError)) throw cause;
+      if (this.executed.before === this.executed.after || !(cause instanceof GrpcError)) throw cause;
       // Clients take most errors to mean that nothing was written.
       const message = `flotilla: the request was executed, but its results could not be returned: ${cause.message}`;
       throw new GrpcError(STATUS.unknown, message, { cause });
     }
-  }
-
-  /** @throws GrpcError when the range was written both before and after the read, so that no revision has what it has seen */
-  private revisionSeenBy(op: TxnOp & { type: 'range' }): number {
-    const at = this.ops.indexOf(op);
-    const writesRange = (other: TxnOp): boolean =>
-      other.type !== 'range' && overlap(op.range, other.type === 'put' ? singleKey(other.key) : other.range);
-    if (this.before === this.after || !this.ops.slice(0, at).some(writesRange)) return this.before;
-    if (!this.ops.slice(at).some(writesRange)) return this.after;
-    throw etcdError('requestTooLarge');
   }
 
   private count(bytes: number): void {
@@ -106,15 +75,4 @@ export class LargeResults {
     if (this.bytes > RESPONSE_BYTES_MAX) throw etcdError('requestTooLarge');
     if (this.context.memoryOf(this.call.user).isFull()) throw etcdError('tooManyRequests');
   }
-}
-
-/** The operations of the branches that were taken, in order. */
-export function executedOps(txn: TxnCommand, { succeeded, replies }: TxnReply): readonly TxnOp[] {
-  const steps = succeeded ? txn.thenOps : txn.elseOps;
-  return steps.flatMap((step, at) => (step.type === 'txn' ? executedOps(step, replies[at] as TxnReply) : step));
-}
-
-/** Whether a deletion was asked for previous values, of which some did not fit into the reply. */
-export function lacksPrevious(op: DeleteOp, reply: TxnOpReply & { type: 'delete' }): boolean {
-  return op.returnPrevious && reply.previous.length < reply.deleted;
 }

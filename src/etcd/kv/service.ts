@@ -1,10 +1,10 @@
-import type { MetadataUser } from '../../metadata/index.js';
+import { ExecutedCommand, lacksPrevious, type MetadataUser } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError } from '../errors.js';
 import { type GrpcMethods, unary } from '../grpc/method.js';
 import * as pb from '../messages.js';
 import { encodedBytes } from '../protobuf/encode.js';
-import { LargeResults, lacksPrevious } from './large-results.js';
+import { LargeResults } from './large-results.js';
 import { range } from './range.js';
 import { checkSize, deleteOpOf, deleteResultOf, putOpOf, putResultOf, txn } from './txn.js';
 
@@ -25,7 +25,7 @@ export function kvMethods(context: EtcdContext): GrpcMethods<MetadataUser> {
       checkSize(context, encodedBytes(pb.DeleteRangeRequest, request));
       const { answer, revision } = await context.execute(deletion, call);
       if (lacksPrevious(deletion, answer)) {
-        const results = new LargeResults(context, call, [deletion], { before: revision - 1, after: revision });
+        const results = new LargeResults(context, call, new ExecutedCommand(deletion, answer, revision));
         return await results.deletion(deletion, answer.deleted, context.header(revision));
       }
       return { header: context.header(revision), ...deleteResultOf(answer, context.leaseIds) };

@@ -1,6 +1,9 @@
 import {
   type Comparison,
   type DeleteOp,
+  ExecutedCommand,
+  isChange,
+  lacksPrevious,
   type MetadataUser,
   onlyReads,
   type PutOp,
@@ -19,7 +22,7 @@ import * as pb from '../messages.js';
 import { encodedBytes } from '../protobuf/encode.js';
 import type { Draft } from '../protobuf/schema.js';
 import { checkWaiting, replyOf } from './large-reply.js';
-import { executedOps, LargeResults, lacksPrevious } from './large-results.js';
+import { LargeResults } from './large-results.js';
 import { keyRangeOf, rangeOpOf, rangeResultOf } from './range.js';
 import { bytesOf, keyValueOf } from './range-items.js';
 
@@ -35,14 +38,14 @@ export async function txn(
   const { answer, revision } = await (isRead
     ? readingTxn(context, request, command, call)
     : context.execute(command, call, 'duplicateKey'));
-  const revisions = { before: isChange(answer) ? revision - 1 : revision, after: revision };
-  const progress: ResponseState = { revision: revisions.before, after: revision, missing: [] };
+  const executed = new ExecutedCommand(command, answer, revision);
+  const progress: ResponseState = { revision: executed.before, after: revision, missing: [] };
   const reply = {
     header: context.header(revision),
     ...txnResultOf(request, command, answer, progress, context.leaseIds),
   };
   if (progress.missing.length > 0) {
-    const results = new LargeResults(context, call, executedOps(command, answer), revisions);
+    const results = new LargeResults(context, call, executed);
     for (const complete of progress.missing) await complete(results);
   }
   return isRead ? await replyOf(context, call, readBytesOf(answer), pb.TxnResponse, reply) : reply;
@@ -196,11 +199,6 @@ function txnResultOf(
     return later('response_range', (results) => results.range(op, range, header));
   });
   return { succeeded, responses };
-}
-
-function isChange(reply: TxnOpReply | TxnReply): boolean {
-  if (reply.type === 'txn') return reply.replies.some(isChange);
-  return reply.type === 'put' || (reply.type === 'delete' && reply.deleted > 0);
 }
 
 /** What etcd adds to a request before it checks the size: a header with a request id, and the tag and length of the request. */

@@ -55,7 +55,7 @@ export interface PutResult {
 }
 
 export interface DeleteOptions extends WriteOptions {
-  /** Returns the entries that were deleted. */
+  /** Returns all the entries that were deleted. */
   readonly returnPrevious?: boolean | undefined;
 }
 

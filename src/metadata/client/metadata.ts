@@ -9,8 +9,9 @@ import {
 } from '../../base/index.js';
 import { type CallContext, failedStream } from '../../rpc/index.js';
 import type { MetadataBackend } from '../backend.js';
-import type { KvCommand, PutOp, RangeOp } from '../protocol/command.js';
-import type { KeyRange } from '../protocol/key-value.js';
+import type { DeleteOp, KvCommand, PutOp, RangeOp, TxnCommand } from '../protocol/command.js';
+import { omitsResults } from '../protocol/executed-command.js';
+import type { KeyRange, KeyValue } from '../protocol/key-value.js';
 import type {
   DeleteOptions,
   DeleteResult,
@@ -28,6 +29,7 @@ import type { LeaseHost } from './held-key.js';
 import { Histories } from './history.js';
 import { checkedKey, type KeySelector, keyOf, keyRangeOf } from './keys.js';
 import { MetadataLease } from './lease.js';
+import { OmittedResults } from './omitted-results.js';
 import { LOCK_OPTIONS, limitOf, READ_OPTIONS, WRITE_OPTIONS } from './options.js';
 import { MetadataElection } from './recipes/election.js';
 import { HeldLeases } from './recipes/held-leases.js';
@@ -167,7 +169,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
   async delete(keys: KeySelector, options: DeleteOptions = {}): Promise<DeleteResult> {
     const { returnPrevious = false } = WRITE_OPTIONS.read(options);
     const command = { type: 'delete', range: keyRangeOf(keys), returnPrevious } as const;
-    const { answer, revision } = await this.write(command, options);
+    const { answer, revision } = await this.writeWithResults(command, options);
     return { revision, deleted: answer.deleted, previous: answer.previous.map((item) => new MetadataEntry(item)) };
   }
 
@@ -179,8 +181,11 @@ export class Metadata implements MetadataApi, AsyncDisposable {
 
   /** Counts the selected keys. */
   async count(keys: KeySelector, options: ReadOptions = {}): Promise<number> {
-    let range = keyRangeOf(keys);
-    const checked = READ_OPTIONS.read(options);
+    return await this.countRange(keyRangeOf(keys), READ_OPTIONS.read(options));
+  }
+
+  private async countRange(selected: KeyRange, checked: ReadOptions): Promise<number> {
+    let range = selected;
     let { revision = 0 } = checked;
     for (let count = 0; ; ) {
       const { answer, revision: latest } = await this.read(range, { ...checked, revision }, true);
@@ -203,16 +208,13 @@ export class Metadata implements MetadataApi, AsyncDisposable {
   /** The pages that {@link entries} reads. There is at least one, and all have the same `revision`. */
   pages(keys: KeySelector, options: RangeKeysOptions = {}): AsyncGenerator<RangeResult, void, undefined> {
     try {
-      return this.readPages(keyRangeOf(keys), READ_OPTIONS.read(options));
+      return withEntries(this.readPages(keyRangeOf(keys), READ_OPTIONS.read(options)));
     } catch (error) {
       return failedStream(error);
     }
   }
 
-  private async *readPages(
-    selected: KeyRange,
-    options: RangeKeysOptions,
-  ): AsyncGenerator<RangeResult, void, undefined> {
+  private async *readPages(selected: KeyRange, options: RangeKeysOptions): AsyncGenerator<Page, void, undefined> {
     let range = selected;
     // 0 means no limit and the latest revision, as in `range`.
     let left = options.limit || Number.POSITIVE_INFINITY;
@@ -225,7 +227,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
       revision ??= reply.revision;
       left -= items.length;
       const history = this.host.histories.current;
-      yield { items: items.map((item) => new MetadataEntry(item)), more, revision };
+      yield { items, more, revision };
       const last = items.at(-1);
       if (last === undefined || !more || left <= 0) return;
       history.ended.throwIfAborted();
@@ -245,7 +247,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
    * ```
    */
   async txn(transaction: Transaction, options: WriteOptions = {}): Promise<TransactionResult> {
-    const { answer, revision } = await this.write(txnCommandOf(transaction), options);
+    const { answer, revision } = await this.writeWithResults(txnCommandOf(transaction), options);
     return transactionResultOf(answer, revision);
   }
 
@@ -363,6 +365,23 @@ export class Metadata implements MetadataApi, AsyncDisposable {
     return runCommand(this.host, { command, retry: 'idempotent', consistency, priority: 'normal', timeoutMs, signal });
   }
 
+  private async writeWithResults<Command extends DeleteOp | TxnCommand>(
+    command: Command,
+    given: WriteOptions,
+  ): Promise<ReplyTo<Command>> {
+    const checked = WRITE_OPTIONS.read(given);
+    const reply = await runCommand(this.host, this.writeRequestOf(command, checked));
+    if (!omitsResults(command, reply.answer)) return reply;
+    const options = { timeoutMs: checked.timeoutMs, signal: checked.signal, consistency: 'linearizable' } as const;
+    const omitted = new OmittedResults({
+      range: async ({ range, limit, revision, keysOnly }) =>
+        (await this.read(range, { ...options, limit, revision, keysOnly }, false)).answer,
+      count: (range, revision) => this.countRange(range, { ...options, revision }),
+      pages: (range, revision) => this.readPages(range, { ...options, revision }),
+    });
+    return await omitted.complete(command, reply);
+  }
+
   private write<Command extends KvCommand>(command: Command, options: WriteOptions): Promise<ReplyTo<Command>> {
     return runCommand(this.host, this.writeRequestOf(command, WRITE_OPTIONS.read(options)));
   }
@@ -385,6 +404,12 @@ export class Metadata implements MetadataApi, AsyncDisposable {
     const common = { retry: 'idempotent', priority: 'high', consistency: undefined, signal: undefined } as const;
     return runCommand(this.host, { command, timeoutMs, ...common });
   }
+}
+
+type Page = Omit<RangeResult, 'items'> & { readonly items: readonly KeyValue[] };
+
+async function* withEntries(pages: AsyncIterable<Page>): AsyncGenerator<RangeResult, void, undefined> {
+  for await (const page of pages) yield { ...page, items: page.items.map((item) => new MetadataEntry(item)) };
 }
 
 async function* entriesOf(pages: AsyncIterable<RangeResult>): AsyncGenerator<MetadataEntry, void, undefined> {

@@ -19,6 +19,7 @@ import {
   type SessionStamp,
 } from '../protocol/command.js';
 import { decodeRequest } from '../protocol/command-decoder.js';
+import { omitsResults } from '../protocol/executed-command.js';
 import {
   JOB_KEYS,
   type KeyRange,
@@ -86,6 +87,7 @@ export class KvMachine implements StateMachine {
   private readonly replies = new ByteWriter(REPLIES_BYTES);
   private readonly budget: MemoryBudget;
   private clusterLevel = 1;
+  private neededRevision: number | undefined;
 
   /**
    * @param checksum CRC-32; all members have to use the same function
@@ -145,6 +147,13 @@ export class KvMachine implements StateMachine {
   get isReclaiming(): boolean {
     const { reclaimedRevision, compactRevision } = this.state.store;
     return reclaimedRevision < (this.clusterLevel < LARGE_LEVEL ? compactRevision : compactRevision - 1);
+  }
+
+  /** The oldest revision at which callers read the results that replies have omitted since the previous call. */
+  takeNeededRevision(): number | undefined {
+    const revision = this.neededRevision;
+    this.neededRevision = undefined;
+    return revision;
   }
 
   get keyCount(): number {
@@ -513,6 +522,7 @@ export class KvMachine implements StateMachine {
   }
 
   private finish(request: KvRequest, answer: KvAnswer): StoredReply {
+    if (omitsResults(request.command, answer)) this.neededRevision ??= this.state.store.revision;
     this.commit();
     if (request.origin === 'cluster' && setsLevel(request.command)) this.readLevel();
     const isPlain = answer.type === 'put' && answer.previous === undefined;

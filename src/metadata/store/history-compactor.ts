@@ -21,6 +21,8 @@ export class HistoryCompactor {
   private readonly deps: LeaderWorkDependencies;
   private readonly options: HistoryOptions;
   private samples: { readonly atMs: number; readonly revision: number }[] = [];
+  /** The revisions at which callers are reading the rest of their results, oldest first. */
+  private holds: { readonly untilMs: number; readonly revision: number }[] = [];
   private proposedAtMs = 0;
   private timer: Timer | undefined;
   private running = false;
@@ -53,8 +55,10 @@ export class HistoryCompactor {
 
   private async compactIfDue(): Promise<void> {
     const { machine, clock, logger } = this.deps;
-    const revision = this.dueRevision(clock.nowMs());
-    if (revision !== undefined) {
+    const heldRevision = this.heldRevision(clock.nowMs());
+    const due = this.dueRevision(clock.nowMs());
+    if (due !== undefined && (machine.isReclaiming || heldRevision > machine.compactRevision)) {
+      const revision = Math.min(due, heldRevision);
       this.proposedAtMs = clock.nowMs();
       try {
         await this.deps.execute({ type: 'compact', revision });
@@ -64,6 +68,15 @@ export class HistoryCompactor {
       }
     }
     this.arm();
+  }
+
+  /** The revision beyond which nothing may be compacted now. */
+  private heldRevision(nowMs: number): number {
+    const { machine } = this.deps;
+    const needed = machine.takeNeededRevision();
+    if (needed !== undefined) this.holds.push({ untilMs: nowMs + HOLD_MS, revision: needed });
+    this.holds = this.holds.filter(({ untilMs, revision }) => untilMs > nowMs && revision >= machine.compactRevision);
+    return this.holds[0]?.revision ?? Number.POSITIVE_INFINITY;
   }
 
   /** The revision to compact to now; `undefined` when the history is within its limits. */
@@ -104,6 +117,8 @@ export class HistoryCompactor {
 }
 
 const CHECK_MS = 1_000;
+/** How long a caller has to read the results that its reply has omitted. */
+const HOLD_MS = 60_000;
 /** Above the first fraction of the memory budget, 50 % of the history is compacted; above the second, all of it. */
 const PRESSURE_SHARE = 0.75;
 const FULL_SHARE = 0.95;
