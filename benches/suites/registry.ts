@@ -12,6 +12,7 @@ import { gatewaySuite } from './gateway.js';
 import { gossipSuite } from './gossip.js';
 import { isolationSuite } from './isolation.js';
 import { jobsSuite } from './jobs.js';
+import { linksSuite } from './links.js';
 import { lossSuite } from './loss.js';
 import { optionsSuite } from './options.js';
 import { overloadSuite } from './overload.js';
@@ -38,6 +39,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   gateway: gatewaySuite,
   isolation: isolationSuite,
   snapshot: snapshotSuite,
+  links: linksSuite,
   resumption: resumptionSuite,
   loss: lossSuite,
   backup: backupSuite,

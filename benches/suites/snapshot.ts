@@ -1,18 +1,13 @@
-import { existsSync, readFileSync, rmSync } from 'node:fs';
-import { constants } from 'node:os';
+import { existsSync, readFileSync } from 'node:fs';
 import { LIMITS, messageOf } from '../../src/base/index.js';
 import type { BenchOptions } from '../harness/arguments.js';
-import { CertificateFiles } from '../harness/certificates.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
 import { type Suite, selected, type Timeline } from '../harness/suite.js';
 import { formatValue } from '../harness/table.js';
-import { runnableSystems } from '../systems/flotilla/engines.js';
-import { makeDataDirectory } from '../systems/raft/data-directory.js';
-import { SnapshotClusters, type Transfer, type TransferJob } from '../systems/snapshot/cluster.js';
-import { etcdStore } from '../systems/snapshot/etcd.js';
-import { flotillaStore } from '../systems/snapshot/flotilla.js';
-import { HOSTS, Link, type LinkPath } from '../systems/snapshot/link.js';
+import type { Transfer, TransferJob } from '../systems/snapshot/cluster.js';
+import type { LinkPath } from '../systems/snapshot/link.js';
+import { openTestbed, storesOf } from '../systems/snapshot/testbed.js';
 import type { Probe, ProbeJob, Store } from '../systems/snapshot/types.js';
 
 interface SnapshotCase {
@@ -81,20 +76,8 @@ export const snapshotSuite: Suite = {
 };
 
 async function runSnapshot(options: BenchOptions, progress: Progress, timelines: Timeline[]): Promise<Row[]> {
-  const router = await Link.build().catch((error: unknown) => {
-    throw new Error(`this machine cannot emulate a link: ${messageOf(error)}`);
-  });
-  const stores = await storesOf(options);
-  const [dir, issuer] = [await makeDataDirectory(), new CertificateFiles()];
-  // The directory has hundreds of megabytes, so it is also removed after a signal.
-  process.once('exit', () => {
-    issuer.remove();
-    rmSync(dir, { recursive: true, force: true, maxRetries: 5 });
-  });
-  for (const signal of ['SIGINT', 'SIGTERM'] as const)
-    process.once(signal, () => process.exit(128 + constants.signals[signal]));
-  const certificates = await Promise.all(HOSTS.map((_, at) => issuer.issue('director', `m${at + 1}`, HOSTS)));
-  const clusters = new SnapshotClusters({ router, dir, certificates });
+  const { clusters } = await openTestbed();
+  const stores = await storesOf(snapshotSuite, options);
   const names = selected(snapshotSuite.cases, options.cases);
   const rows: Row[] = [];
   for (const each of CASES.filter(({ name }) => names.includes(name))) {
@@ -125,20 +108,6 @@ async function runSnapshot(options: BenchOptions, progress: Progress, timelines:
   }
   process.stdout.write('\n');
   return rows;
-}
-
-async function storesOf(options: BenchOptions): Promise<Map<string, Store>> {
-  const stores = new Map<string, Store>();
-  const systems = await runnableSystems(snapshotSuite, options);
-  for (const system of systems.sort((a, b) => options.systems.indexOf(a) - options.systems.indexOf(b))) {
-    const name = system.replace(/-cubic$/, '');
-    try {
-      stores.set(system, name === 'etcd' ? await etcdStore() : flotillaStore(name));
-    } catch (error) {
-      process.stdout.write(`skipped: ${system}, because ${messageOf(error)}\n\n`);
-    }
-  }
-  return stores;
 }
 
 function jobOf({ path, operation }: SnapshotCase, system: string, store: Store, options: BenchOptions): TransferJob {

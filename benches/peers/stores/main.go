@@ -1,6 +1,6 @@
 // A client process of the suites raft and etcd, for the stores whose native client is written in Go. It answers the
 // same requests as benches/systems/raft/load-process.ts. The arguments are the kind of store and the process number.
-// With the kind etcd-member, it serves the snapshot suite instead.
+// With the kind etcd-member, it serves the suites snapshot and links instead.
 package main
 
 import (

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// memberClient is the client of one etcd member in the snapshot suite. It does what
-// benches/systems/snapshot/director-process.ts does for a director.
+// memberClient is the client of one etcd member in the suites snapshot and links. It does what director-process.ts and
+// client-process.ts in benches/systems/snapshot do for a director.
 type memberClient struct {
 	store   *etcdStore
 	stop    chan struct{}
@@ -27,6 +27,7 @@ type memberJob struct {
 	Count, ValueBytes     int
 	Operation             string
 	IntervalMs, TimeoutMs float64
+	DurationMs            float64
 }
 
 type probe struct {
@@ -72,6 +73,8 @@ func (m *memberClient) handle(next request, _ func()) (any, error) {
 		// etcd sends its whole database file, including free pages.
 		_, err := m.store.client.Defragment(ctx, m.store.client.Endpoints()[0])
 		return nil, err
+	case "repeat":
+		return m.repeat(job)
 	case "beginProbes":
 		m.stop = make(chan struct{})
 		m.running.Go(func() { m.probeUntilStopped(job) })

@@ -84,6 +84,23 @@ export class SnapshotClusters {
     });
   }
 
+  /** Starts an empty cluster whose followers are both behind the link, and passes its leader to `use`. */
+  async withFarFollowers<T>(
+    { store, path, tcpAlgorithm }: Pick<TransferJob, 'store' | 'path' | 'tcpAlgorithm'>,
+    use: (leader: Member) => Promise<T>,
+  ): Promise<T> {
+    const dir = join(this.testbed.dir, 'run');
+    await rm(dir, { recursive: true, force: true });
+    const link = await Link.start(this.testbed.router, path, tcpAlgorithm);
+    return await this.withMembers(store, link, dir, false, async (create) => {
+      const pair = await Promise.all([create(0, 0), create(1, 1)]);
+      await within('the members did not start', Promise.all(pair.map((member) => member.start())));
+      const side = await leaderOf(pair);
+      await within('the third member did not start', (await create(2, side === 0 ? 1 : 0)).start());
+      return await use(pair[side]);
+    });
+  }
+
   /** Creates the data directories from which all runs with this format and size start. */
   private async prepare(store: Store, snapshotBytes: number): Promise<string> {
     const dir = join(this.testbed.dir, `${store.format}-${snapshotBytes}`);

@@ -4,6 +4,7 @@ import { Child } from '../../harness/child.js';
 import { goProgram } from '../../harness/programs.js';
 import { etcdArguments, etcdProgram } from '../raft/etcd.js';
 import type { StoreTarget } from '../raft/go-client.js';
+import type { TlsMaterial } from '../types.js';
 import { HOSTS } from './link.js';
 import type { Member, MemberPlace, MemberState, Probe, ProbeJob, Store } from './types.js';
 
@@ -19,6 +20,7 @@ export async function etcdStore(): Promise<Store> {
 
 class EtcdMember implements Member {
   private readonly program: string;
+  private readonly clientProgram: string;
   private readonly place: MemberPlace;
   private readonly client: Child;
   private server: ChildProcess | undefined;
@@ -27,8 +29,9 @@ class EtcdMember implements Member {
 
   constructor(program: string, clientProgram: string, place: MemberPlace) {
     this.program = program;
+    this.clientProgram = clientProgram;
     this.place = place;
-    this.client = new Child('etcd client', { program: clientProgram }, '', ['etcd-member', '0'], place.launcher);
+    this.client = this.spawnClient();
   }
 
   async start(): Promise<void> {
@@ -63,10 +66,20 @@ class EtcdMember implements Member {
     return this.client.request('endProbes');
   }
 
+  async startClient(tls: TlsMaterial): Promise<Child> {
+    const client = this.spawnClient();
+    await client.request('connect', { ports: [addressesOf(this.place.index).clientPort], tls } satisfies StoreTarget);
+    return client;
+  }
+
   async kill(): Promise<void> {
     this.server?.kill('SIGKILL');
     this.client.kill();
     await Promise.all([this.closed, this.client.stop()]);
+  }
+
+  private spawnClient(): Child {
+    return new Child('etcd client', { program: this.clientProgram }, '', ['etcd-member', '0'], this.place.launcher);
   }
 
   /** Starts etcd, and resolves when it serves clients. Only its log has the size of a snapshot that it has sent. */

@@ -29,6 +29,11 @@ export function flotillaStore(system: string): Store {
         compact: () => child.request('compact'),
         beginProbes: (job) => child.request('beginProbes', job),
         endProbes: () => child.request('endProbes'),
+        startClient: async (own) => {
+          const client = new Child('client', './client-process.js', import.meta.url, [], launcher);
+          await client.request('connect', { system, directors: start.listen, tls: own });
+          return client;
+        },
         kill: () => {
           child.kill();
           return child.stop();

@@ -1,7 +1,7 @@
-import type { Launcher } from '../../harness/child.js';
+import type { Child, Launcher } from '../../harness/child.js';
 import type { TlsMaterial } from '../types.js';
 
-/** A replicated store of the snapshot suite. */
+/** A replicated store of the suites `snapshot` and `links`. */
 export interface Store {
   /** Systems with the same format share their prepared data directories. */
   readonly format: string;
@@ -36,6 +36,8 @@ export interface Member {
   beginProbes(job: ProbeJob): Promise<void>;
   /** Waits for the call in flight, and returns all calls. */
   endProbes(): Promise<Probe[]>;
+  /** Starts a client of this member on its side of the link. It answers `repeat` with the `Outcome`s of a `RepeatJob`. */
+  startClient(tls: TlsMaterial): Promise<Child>;
   /** Kills the member, and resolves when it has exited. */
   kill(): Promise<void>;
 }
@@ -59,4 +61,20 @@ export interface Probe {
   readonly startMs: number;
   /** The timeout, if the call failed. */
   readonly latencyMs: number;
+}
+
+export interface RepeatJob {
+  /** `renew` renews one lease. Small writes and renewals overlap; a large write waits for the previous one, and then for the interval. */
+  readonly operation: 'write' | 'renew' | 'writeLarge';
+  readonly valueBytes: number;
+  readonly intervalMs: number;
+  /** How long calls are started. */
+  readonly durationMs: number;
+  readonly timeoutMs: number;
+}
+
+export interface Outcome {
+  /** Until the call has succeeded or failed. */
+  readonly latencyMs: number;
+  readonly hasFailed: boolean;
 }

@@ -96,6 +96,12 @@ export class MetadataLease implements AsyncDisposable {
     return this.revoke();
   }
 
+  /** Renews the lease once in the cluster. @internal */
+  sendRenewal(timeoutMs: number): Promise<unknown> {
+    const renewal = this.host.run({ type: 'keepAlive', lease: this.id, nowMs: 0 }, timeoutMs);
+    return Promise.all([renewal, this.heldKey?.confirm(timeoutMs)]);
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.revoke();
   }
@@ -120,15 +126,12 @@ export class MetadataLease implements AsyncDisposable {
   }
 
   private async renew(): Promise<void> {
-    const { clock, host } = this;
+    const { clock } = this;
     const sentAtMs = clock.nowMs();
     if (!this.isHeld) return;
     try {
       const timeoutMs = this.safeUntilMs - sentAtMs;
-      await Promise.all([
-        host.run({ type: 'keepAlive', lease: this.id, nowMs: 0 }, timeoutMs),
-        this.heldKey?.confirm(timeoutMs),
-      ]);
+      await this.sendRenewal(timeoutMs);
       if (!this.isHeld) return;
       this.safeUntilMs = sentAtMs + this.ttlMs - marginMs(this.ttlMs);
       this.expiry.cancel();
