@@ -26,7 +26,7 @@ export const transportSchema = v.strictObject({
   ),
   congestionControl: v.optional(
     choice(['auto', 'cubic', 'reno', 'bbr'], {
-      what: 'Congestion control algorithm. `auto` is `bbr` for snapshots on paths with an RTT of 10 ms or more, and otherwise `cubic`. `bbr` tolerates random packet loss; it is BBRv2 with the addon and BBRv1 with `@matrixai/quic`.',
+      what: 'Congestion control algorithm. `auto` is `bbr` for bulk connections and directors on paths with an RTT of 10 ms or more, and otherwise `cubic`. `bbr` tolerates random packet loss; it is BBRv2 with the addon and BBRv1 with `@matrixai/quic`.',
     }),
     'auto',
   ),

@@ -36,6 +36,7 @@ import { QuicConnection, type QuicConnectionHost } from './connection/connection
 import type { FollowUpContext } from './connection/follow-ups.js';
 import { Promotions } from './connection/promotions.js';
 import { loadEngine } from './engines.js';
+import { longPathsOf } from './long-paths.js';
 import type { CongestionControl, Engine, EngineName, NativeConfig } from './native.js';
 import type { TransportOptions } from './options.js';
 import { PeerCosts } from './peer-costs.js';
@@ -128,6 +129,8 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
   readonly burstBytes: number;
   private readonly addressSockets: AddressSockets;
   private readonly promotions = new Promotions(this.live);
+  private readonly longPaths = longPathsOf(this.clock);
+  private readonly algorithms = new WeakMap<QuicConnection, CongestionControl>();
   private readonly acceptor: Acceptor;
   private readonly firstFlights: FirstFlights<QuicConnection>;
   private readonly resets: StatelessResets;
@@ -322,8 +325,10 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
     segmentBytes: number,
   ): void => {
     try {
+      const wasConfirmed = connection.confirmed;
       if (datagram[0] !== FRAGMENT) connection.receive(datagram, isLast, segmentBytes);
       else connection.receiveFragments(datagram, isLast);
+      if (!wasConfirmed) this.recordPath(connection);
       if (connection.confirmed) this.acceptor.onHandshakeEnd(connection);
       else if (connection.state === 'closed') this.acceptor.onInvalidInitial(connection.remote.host);
     } catch (error) {
@@ -382,12 +387,12 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
   private createAccepted(admission: AcceptDecision, header: LongHeader, remote: SocketAddress): QuicConnection {
     const { originalId, assignedId } = admission;
     const ownId = assignedId ?? this.newId(remote.host);
-    const { config, fragmentBytes } = this.configFor(
-      remote.host,
-      supportsFragments(ownId) && supportsFragments(header.scid),
-    );
+    const hasLongPackets = supportsFragments(ownId) && supportsFragments(header.scid);
+    const algorithm = this.congestionControlFor(remote.host);
+    const { config, fragmentBytes } = this.configFor(remote.host, hasLongPackets, algorithm);
     const native = config.accept(ownId, originalId, originalId === undefined ? this.resets.token(ownId) : undefined);
     const connection = new QuicConnection(this, remote);
+    this.algorithms.set(connection, algorithm);
     connection.start(native, remote, originalId !== undefined, fragmentBytes);
     this.routes.add(connection, ownId, header.dcid);
     this.live.add(connection);
@@ -407,7 +412,9 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
       const isPromoted =
         mayPromote && target.keepsOrder !== true && this.promotions.add(connection, remote, this.clock.nowMs());
       const ownId = newConnectionId(this.random, isPromoted || this.allowsLongPackets(host, role));
-      const { config, fragmentBytes } = this.configFor(host, supportsFragments(ownId), target);
+      const algorithm = this.congestionControlFor(host);
+      const { config, fragmentBytes } = this.configFor(host, supportsFragments(ownId), algorithm);
+      this.algorithms.set(connection, algorithm);
       connection.start(config.connect(serverNameOf(role), ownId), remote, true, fragmentBytes);
       this.routes.add(connection, ownId);
       this.pingConnectionsTo(remote);
@@ -462,24 +469,35 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
   private configFor(
     host: string,
     hasLongPackets: boolean,
-    target?: ConnectTarget,
+    algorithm: CongestionControl,
   ): { config: NativeConfig; fragmentBytes?: number } {
     const datagramBytes = datagramBytesFor(host, this.options.datagramBytesMax);
-    const algorithm = this.congestionControlFor(target);
     if (!hasLongPackets) return { config: this.tls.configFor(datagramBytes, algorithm) };
     return { config: this.tls.configFor(PACKET_BYTES_MAX, algorithm), fragmentBytes: datagramBytes };
   }
 
   /**
-   * CUBIC takes every loss for congestion, so random loss would nearly stop a snapshot on a long path. BBR sizes its
-   * window for the minimum RTT, so a busy event loop throttles it on a short one. Only directors can tell the two apart:
-   * the RTT that other nodes measure may be that of a busy handler.
+   * CUBIC takes every loss for congestion, so random loss nearly stops a transfer on a long path. BBR sizes its window
+   * for the minimum RTT, so a busy event loop throttles it on a short one, and on the main connections of workers.
    */
-  private congestionControlFor(target: ConnectTarget | undefined): CongestionControl {
+  private congestionControlFor(host: string): CongestionControl {
     const { congestionControl } = this.options;
     if (congestionControl !== 'auto') return congestionControl;
-    const carriesSnapshots = this.isBulk && this.identity.role === 'director' && target?.role === 'director';
-    return carriesSnapshots && (target.rttMs ?? 0) >= BBR_RTT_MS_MIN ? 'bbr' : 'cubic';
+    const carriesTransfers = this.isBulk || this.identity.role === 'director';
+    return carriesTransfers && this.hasSmallMtu(host) && this.longPaths.has(host) ? 'bbr' : 'cubic';
+  }
+
+  private recordPath({ confirmed, usable, remote, rttMs }: QuicConnection): void {
+    if (confirmed && usable) this.longPaths.record(remote.host, rttMs, this.clock.nowMs());
+  }
+
+  /** quiche fixes the algorithm before the handshake, when the path may be unknown, so a change replaces the connection. */
+  private checkCongestionControl(connection: QuicConnection): void {
+    this.recordPath(connection);
+    const algorithm = this.algorithms.get(connection);
+    if (!connection.usable || algorithm === this.congestionControlFor(connection.remote.host)) return;
+    // To a director that is slow, all paths look long. Its thousands of clients and workers must not redial then.
+    if (algorithm === 'bbr' || this.isBulk || connection.peer?.role === 'director') connection.onWornOut();
   }
 
   private readonly poll = (connection: QuicConnection): void => {
@@ -505,6 +523,7 @@ export class QuicEndpoint extends TlsEndpoint<TlsContext, QuicConnection> implem
     try {
       connection.housekeep(nowMs);
       this.promotions.check(connection, nowMs);
+      this.checkCongestionControl(connection);
     } catch (error) {
       this.closeAfterError(connection, error);
     }
@@ -542,7 +561,6 @@ function longPacketsOf(given: QuicEndpointOptions, engine: EngineName): QuicEndp
 const SHORT_HEADER_BYTES_MIN = 21;
 /** Maximum size of a chunk passed to a stream's handler. A chunk full of small calls takes a few milliseconds. */
 const RECEIVE_BUFFER_BYTES = 64 * 1024;
-const BBR_RTT_MS_MIN = 10;
 const BURST_BYTES_MIN = 64 * 1024;
 const BURST_BYTES_MAX = 1024 * 1024;
 /** How long `close` waits for the kernel to accept the last datagrams. */

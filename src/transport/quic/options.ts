@@ -9,7 +9,7 @@ export interface TransportOptions {
   readonly engine?: 'auto' | 'addon' | 'matrixai';
   /**
    * The algorithm that limits the data in flight, to protect the network and the peer's socket buffer. `bbr` is BBRv2
-   * with the addon. `auto` is `bbr` for snapshots on paths with an RTT of 10 ms or more, and otherwise `cubic`.
+   * with the addon. `auto` is `bbr` for transfers and replication from an RTT of 10 ms, and otherwise `cubic`.
    */
   readonly congestionControl: 'auto' | 'cubic' | 'reno' | 'bbr';
   /** Idle time in milliseconds after which a connection is closed. The smaller value of the two sides applies. */
