@@ -9,6 +9,7 @@ import {
   messageOrCause,
   Quota,
 } from '../base/index.js';
+import { writeToStderr } from './bounded-output.js';
 import { setTimeout } from './time/real-timers.js';
 
 /** The lowest level that is logged. */
@@ -32,7 +33,7 @@ export interface StandardLoggerOptions {
  * neither fills the disk nor hides other lines. Lines with a `caller` field count by caller instead of by message.
  */
 export function standardLogger(options: StandardLoggerOptions = {}): Logger {
-  const { who = () => '', write = toStandardError } = options;
+  const { who = () => '', write = writeToStderr } = options;
   const lowest = LOG_LEVELS.indexOf(options.level ?? levelOfEnvironment(write));
   const limited = new LimitedWriter(write);
   const at = (level: LogLevel): Logger['warn'] => {
@@ -109,7 +110,7 @@ class LimitedWriter {
 }
 
 /** The level in `FLOTILLA_LOG`. An invalid value is reported once and does not stop the program. */
-export function levelOfEnvironment(write: (text: string) => void = toStandardError): LogLevel {
+export function levelOfEnvironment(write: (text: string) => void = writeToStderr): LogLevel {
   const given = process.env.FLOTILLA_LOG ?? '';
   const wanted = given.trim().toLowerCase() || 'warn';
   const level = LOG_LEVELS.find((known) => known === wanted) ?? LEVEL_ALIASES.get(wanted);
@@ -119,10 +120,6 @@ export function levelOfEnvironment(write: (text: string) => void = toStandardErr
     write(logLine('warn', '', {}, problem));
   }
   return level ?? 'warn';
-}
-
-function toStandardError(text: string): void {
-  process.stderr.write(text);
 }
 
 let reportedLevel: string | undefined;

@@ -1,7 +1,7 @@
 /** Runs in the thread that watches the main thread; see `watchdog.ts`. */
 import { createSocket, type Socket } from 'node:dgram';
 import { lookup } from 'node:dns';
-import { writeSync } from 'node:fs';
+import { write } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
 import { runInThisContext } from 'node:vm';
 import { parentPort, workerData } from 'node:worker_threads';
@@ -78,11 +78,13 @@ function endProcess(stallMs: number, isInTransport: boolean): void {
   const handler = method === undefined ? '' : ` beyond lease.busyMsMax, in a handler of ${method}`;
   const where = isInTransport ? ', in the transport' : handler;
   const what = `the event loop has been blocked for ${stallMs / 1_000} s of CPU time${where}`;
-  try {
-    writeSync(2, `flotilla: ${what}; the watchdog terminates the process\n`);
-  } catch {
-    // stderr may be closed. The process has to end anyway.
-  }
+  clearInterval(timer);
+  // The process has to end even if stderr is closed, or its reader has stalled.
+  write(2, `flotilla: ${what}; the watchdog terminates the process\n`, kill);
+  setTimeout(kill, 1_000);
+}
+
+function kill(): void {
   process.kill(process.pid, 'SIGKILL');
   // Linux drops the signals that process 1 of a container sends itself, but not one that a faulting instruction raises. V8's abort
   // ends in such an instruction, whereas `process.abort` and `process.exit` cannot end a process from a thread.
