@@ -397,6 +397,13 @@ export class RaftCore {
     return log.surplusIndex(bytesMax, spared);
   }
 
+  /** The index up to which no member that answers needs entries, unless it lacks more than `bytesMax` of them. */
+  unneededIndex(bytesMax: number): LogIndex {
+    const { log, leadership } = this.node;
+    if (leadership === undefined) return log.lastIndex;
+    return maxIndex(sharedIndex(this.node, leadership), log.surplusIndex(bytesMax, log.lastIndex));
+  }
+
   /** The last entry that this member knows to be committed. */
   commitIndex(): LogIndex {
     return this.node.log.commit;

@@ -236,11 +236,14 @@ export class Snapshotter {
     this.kept = [...this.kept.filter(({ index }) => index < meta.index).slice(-1), meta];
   }
 
-  /** The index up to which entries may be removed from memory after the snapshot. */
+  /**
+   * The index up to which entries may be removed from memory after the snapshot. Those that a slow member still needs
+   * stay, as long as they are smaller than the snapshot that it would get instead.
+   */
   private compactableIndex({ index }: SnapshotMeta): number {
     const { keepEntries, keepBytes } = this.host.options.snapshot;
     const mark = this.marks.findLast(({ bytes }) => this.bytes - bytes >= keepBytes);
-    return Math.max(0, index - keepEntries, mark?.index ?? 0);
+    return Math.min(Math.max(0, index - keepEntries, mark?.index ?? 0), this.host.core.unneededIndex(this.newestBytes));
   }
 
   /**

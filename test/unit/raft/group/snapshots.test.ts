@@ -3,11 +3,11 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect } from 'chai';
 import { FlotillaError } from '../../../../src/base/index.js';
-import type { StoredLog } from '../../../../src/raft/index.js';
+import type { LogIndex, StoredLog } from '../../../../src/raft/index.js';
 import { MemoryLogStore, MemorySnapshotStore } from '../../../../src/storage/index.js';
 import { DiskStores } from '../../../support/disk-stores.js';
 import { bytes, GroupCluster, type GroupNode } from '../../../support/group-cluster.js';
-import type { ListMachine } from '../../../support/list-machine.js';
+import { ListMachine } from '../../../support/list-machine.js';
 
 /** Each `open` returns fresh copies of the entries, as a disk does, and records them. */
 class NotedLogStore extends MemoryLogStore {
@@ -23,6 +23,16 @@ class NotedLogStore extends MemoryLogStore {
     const entries = stored.entries.map((entry) => ({ ...entry, data: Uint8Array.from(entry.data) }));
     this.read.push(...entries.map(({ data }) => new WeakRef(data)));
     return { ...stored, entries };
+  }
+}
+
+/** Stores 100 bytes for each command, whatever its size. */
+class PaddingMachine extends ListMachine {
+  override apply(index: LogIndex, commands: readonly Uint8Array[]): readonly Uint8Array[] {
+    return super.apply(
+      index,
+      commands.map(() => bytes('x'.repeat(100))),
+    );
   }
 }
 
@@ -98,6 +108,27 @@ describe('raft/group: snapshots', () => {
     expect(leader.group.counters.snapshotsSent).to.equal(1);
     expect(behind.group.status().snapshotIndex).to.equal(leader.group.status().snapshotIndex);
   });
+
+  for (const { lackingBytes, snapshots, what } of [
+    { lackingBytes: 10, snapshots: 0, what: 'the entries, which are smaller than the snapshot' },
+    { lackingBytes: 5_000, snapshots: 1, what: 'the snapshot, which is smaller than its missing entries' },
+  ]) {
+    it(`after a snapshot, a slow member gets ${what}`, async () => {
+      const cluster = await GroupCluster.start({
+        machine: () => new PaddingMachine(),
+        options: { raft: { inFlightEntriesMax: 1 }, snapshot: { keepEntries: 0 } },
+      });
+      const leader = await cluster.leader();
+      const [slow] = cluster.others(leader);
+      if (slow === undefined) throw new Error('expected a follower');
+      cluster.network.drops = (message, _from, to) => message.type === 'appendRequest' && to === slow.node;
+      await propose(cluster, leader, 10, 'x'.repeat(lackingBytes));
+      await cluster.run(leader.group.snapshotNow());
+      cluster.network.drops = () => false;
+      await cluster.until(() => slow.machine.items.length === 10, 'it has caught up');
+      expect(slow.group.counters.snapshotsInstalled).to.equal(snapshots);
+    });
+  }
 
   it('a long log is in memory only in part, and a member that lacks the rest gets a new snapshot', async () => {
     const cluster = await GroupCluster.start({
