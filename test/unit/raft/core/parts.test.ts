@@ -149,6 +149,21 @@ describe('raft progress', () => {
     expect([progress.match, progress.next, progress.isPaused]).to.deep.equal([6, 7, false]);
   });
 
+  for (const { what, agreement, isExact, next, hasEntries } of [
+    { what: 'shows where the logs match', agreement: 6, isExact: true, next: 7, hasEntries: true },
+    { what: 'leaves open where the logs match', agreement: 6, isExact: false, next: 7, hasEntries: false },
+    { what: 'contradicts an acknowledgement', agreement: 2, isExact: true, next: 5, hasEntries: false },
+  ]) {
+    it(`the next probe carries ${hasEntries ? 'entries' : 'no payload'} after a rejection that ${what}`, () => {
+      const progress = new FollowerProgress(logIndex(9), 0, testRaftOptions());
+      progress.accepted(logIndex(4));
+      progress.rejected(logIndex(9), logIndex(agreement), isExact);
+      expect([progress.match, progress.next, progress.mayProbeWithEntries]).to.deep.equal([4, next, hasEntries]);
+      progress.becomeProbe();
+      expect(progress.mayProbeWithEntries, 'after a report of loss').to.equal(false);
+    });
+  }
+
   it('a learner has caught up when a round was shorter than an election timeout (4.2.1)', () => {
     const progress = new FollowerProgress(logIndex(10), 0, testRaftOptions({ electionTimeoutMs: 300 }));
     const accepted = (match: number, nowMs: number, lastIndex: number) => {
