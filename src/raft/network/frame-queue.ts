@@ -10,6 +10,8 @@ type Result = IteratorResult<Uint8Array>;
  * PartPacer} allows. A frame is valid until the next one is taken.
  */
 export class FrameQueue implements AsyncIterableIterator<Uint8Array> {
+  /** The bytes of the waiting frames that belong to no large batch. */
+  smallBytes = 0;
   private readonly frames = new Denque<QueuedFrames>();
   private readonly large = new Denque<QueuedFrames>();
   private pushed = 0;
@@ -31,6 +33,10 @@ export class FrameQueue implements AsyncIterableIterator<Uint8Array> {
   /** The number of waiting frames. */
   get length(): number {
     return this.frames.length + this.large.length;
+  }
+
+  get hasLarge(): boolean {
+    return this.large.length > 0;
   }
 
   push(frame: Uint8Array): void {
@@ -106,6 +112,7 @@ export class FrameQueue implements AsyncIterableIterator<Uint8Array> {
     queue.push(waiting);
     this.count(waiting.bytes);
     if (queue === this.large) this.pacer.count(1);
+    else this.smallBytes += waiting.bytes;
     this.wake();
   }
 
@@ -136,6 +143,7 @@ export class FrameQueue implements AsyncIterableIterator<Uint8Array> {
     if (next === undefined) return undefined;
     this.count(-next.bytes);
     if (queue === this.large) this.pacer.count(-1);
+    else this.smallBytes -= next.bytes;
     next.onLeft?.();
     return next;
   }

@@ -28,8 +28,8 @@ export interface SnapshotTransferOptions {
 /** Options of the network between directors. */
 export interface PeerNetworkOptions {
   /**
-   * Maximum bytes that may wait for one peer. Further appends are dropped and reported as lost. A larger value avoids
-   * retransmissions with many groups, but needs more memory while a peer is slow.
+   * Maximum bytes that may wait for one peer. Further large appends are dropped and reported as lost. A larger value
+   * avoids that with many groups, but needs more memory while a peer is slow.
    */
   readonly peerBytesMax: number;
   /** The same for all peers of this process together. */

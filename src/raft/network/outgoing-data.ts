@@ -26,6 +26,8 @@ export class OutgoingData {
   /** How many large batches have left this object, but not the queue of the link, by the groups in them. */
   private readonly queued = new Map<GroupId, number>();
   private readonly pacer: PartPacer;
+  /** The queue that got the last messages. */
+  private queue: FrameQueue | undefined;
 
   constructor(pacer: PartPacer) {
     this.pacer = pacer;
@@ -36,19 +38,22 @@ export class OutgoingData {
     return this.small.length + this.large.length;
   }
 
+  /** Whether a message would join the large batch, as do those of a group that sends more than the link carries. */
+  isLarge(group: GroupId, message: RaftMessage): boolean {
+    if (this.groups.has(group) || this.queued.has(group)) return true;
+    return (this.queue?.smallBytes ?? 0) + this.small.length + messageBytes(message) >= SMALL_BATCH_BYTES_MAX;
+  }
+
   /** Adds a message, and returns by how many bytes the waiting ones have grown. */
   add(group: GroupId, from: MemberId, message: RaftMessage): number {
-    const isLarge =
-      this.groups.has(group) ||
-      this.queued.has(group) ||
-      this.small.length + messageBytes(message) >= SMALL_BATCH_BYTES_MAX;
-    if (!isLarge) return this.small.add(group, from, message);
+    if (!this.isLarge(group, message)) return this.small.add(group, from, message);
     this.groups.add(group);
     return this.large.add(group, from, message);
   }
 
   /** Passes all messages to the queue of a link. Returns how many frames they are, and their bytes. */
   moveTo(queue: FrameQueue): { readonly frames: number; readonly bytes: number } {
+    this.queue = queue;
     const small = this.small.shiftFrames(SMALL_BATCH_BYTES_MAX);
     const large = this.large.shift(PART_BYTES_MAX);
     if (small.length > 0) this.pacer.onSmallMessages();
@@ -80,5 +85,5 @@ export class OutgoingData {
   }
 }
 
-/** Maximum size of a batch that overtakes others. */
+/** Maximum size of all waiting messages that overtake others. */
 const SMALL_BATCH_BYTES_MAX = 256 * 1024;

@@ -141,14 +141,13 @@ export class Peer implements PeerLinkOwner {
 
   send(group: GroupId, from: MemberId, message: RaftMessage): void {
     const { network } = this;
-    const isAppend = message.type === 'appendRequest' && message.entries.length > 0;
-    if (this.isOverBudget(isAppend)) {
-      network.counters.droppedOverBudget += 1;
-      if (isAppend) network.onLost(this);
-      return;
-    }
     const { trafficClass } = traitsOf(message);
     assert(trafficClass !== 'bulk', 'snapshots to be sent with sendSnapshot');
+    if (this.isOverBudget(trafficClass, group, message)) {
+      network.counters.droppedOverBudget += 1;
+      if (message.type === 'appendRequest' && message.entries.length > 0) network.onLost(this);
+      return;
+    }
     this.count(this.batches[trafficClass].add(group, from, message));
     network.counters.messagesSent += 1;
   }
@@ -179,8 +178,7 @@ export class Peer implements PeerLinkOwner {
 
   /** Sends a frame ahead of the control messages that wait for `flush`. */
   sendUrgent(frame: Uint8Array): void {
-    const nowMs = this.local.clock.nowMs();
-    this.inUse.control.choose(this.linkFor('control', nowMs), nowMs)?.out.push(frame);
+    this.inUse.control.choose(this.linkFor('control', this.local.clock.nowMs()))?.out.push(frame);
   }
 
   /** Dials the peer unless it answers on a link. */
@@ -304,11 +302,12 @@ export class Peer implements PeerLinkOwner {
 
   // Private
 
-  /** Whether the queue for this peer is full. */
-  private isOverBudget(isAppend: boolean): boolean {
+  /** Control messages and small batches have their own bounds, so that large entries never cause their loss. */
+  private isOverBudget(trafficClass: LinkClass, group: GroupId, message: RaftMessage): boolean {
+    if (trafficClass === 'control') return (this.inUse.control.link?.out.smallBytes ?? 0) > CONTROL_BYTES_MAX;
     const { peerBytesMax, processBytesMax } = this.local.options;
-    const reserve = isAppend ? 0 : RESERVE_BYTES;
-    return this.waitingBytes > peerBytesMax + reserve || this.network.waitingBytes > processBytesMax + reserve;
+    const isFull = this.waitingBytes > peerBytesMax || this.network.waitingBytes > processBytesMax;
+    return isFull && this.batches.data.isLarge(group, message);
   }
 
   private flushClass(trafficClass: LinkClass, nowMs: number): void {
@@ -317,7 +316,7 @@ export class Peer implements PeerLinkOwner {
     if (waiting === 0) return;
     this.count(-waiting);
     const best = this.linkFor(trafficClass, nowMs);
-    const link = this.inUse[trafficClass].choose(best, nowMs);
+    const link = this.inUse[trafficClass].choose(best);
     const { counters } = this.network;
     if (link === undefined) {
       batch.clear();
@@ -392,8 +391,8 @@ export class Peer implements PeerLinkOwner {
 
   /**
    * Pings a peer that has been silent for a while, and abandons its links when it does not answer. Called when
-   * something is about to be sent. Only the link for control messages is watched: its frames never wait behind log
-   * entries, and it uses the same connection as the other link.
+   * something is about to be sent. Only links for control messages are watched, because their frames never wait behind
+   * log entries: the best one, and the one on the connection that the entries still use.
    */
   private watchSilence(nowMs: number): void {
     const link = this.linkFor('control', nowMs);
@@ -404,9 +403,12 @@ export class Peer implements PeerLinkOwner {
       this.retryMs = nowMs; // The wait already served as backoff.
       return;
     }
-    const isSilent = link.probe(nowMs, this.silenceCheckedMs, this.local.options);
+    const data = this.inUse.data.link;
+    const sibling = data?.isUsable === true ? (data.isDialed ? this.dialed : this.accepted).control : undefined;
+    const isSilent = (each: PeerLink | undefined) => each?.probe(nowMs, this.silenceCheckedMs, this.local.options);
+    const silent = (sibling === link ? [link] : [link, sibling]).find(isSilent);
     this.silenceCheckedMs = nowMs;
-    if (isSilent) this.onSilence(link.unansweredMs, nowMs);
+    if (silent !== undefined) this.onSilence(silent.unansweredMs, nowMs);
   }
 
   /**
@@ -480,11 +482,8 @@ const LINK = methodRef(RaftService, 'link');
  */
 const LINKS_MAX = 16;
 const REDIAL = { baseMs: 20, maxMs: 1_000 };
-/**
- * Messages other than appends may exceed the limits by this much, so that elections work while appends reach the
- * limits.
- */
-const RESERVE_BYTES = 1024 * 1024;
+/** Maximum bytes of control messages that wait for a link. */
+const CONTROL_BYTES_MAX = 1024 * 1024;
 
 const FOREIGN_ADVICE =
   'stop the one that is left over from before a `recover` or `restore`, and add it again with an empty data directory; if the clusters are unrelated, give them different addresses';

@@ -158,6 +158,20 @@ describe('messages with log entries', () => {
     expect(await received(queue)).to.deep.equal([`${b}.1`, `${b}.2`, `${a}.1`, `${a}.2`, `${a}.3`]);
   });
 
+  it('overtake the backlog of a group whose entries are each small', async () => {
+    const queue = new PacedQueue();
+    const { data } = queue;
+    for (let number = 1; number <= 20; number += 1) {
+      data.add(7 as GroupId, FROM, append(number, 100_000));
+      data.moveTo(queue);
+    }
+    data.add(8 as GroupId, FROM, append(1, 100));
+    data.moveTo(queue);
+    queue.end();
+    expect((await received(queue)).slice(0, 3)).to.deep.equal(['7.1', '7.2', '8.1']);
+    expect(data.isLarge(7 as GroupId, append(21, 100_000)), 'after the backlog has left').to.equal(false);
+  });
+
   it('are sent in parts, one per millisecond while other groups send too, and otherwise as fast as they are read', async () => {
     const bytes = 100 * PART_BYTES_MAX;
     for (const isAlone of [true, false]) {
@@ -280,6 +294,7 @@ describe('the link that messages take', () => {
     const made = {
       isUsable: true,
       pongs: 0,
+      out: { hasLarge: false },
       ping: () => {
         pings += 1;
         return pings;
@@ -289,8 +304,8 @@ describe('the link that messages take', () => {
   }
 
   /** Sends one message. */
-  function say(inUse: ActiveLink, best: PeerLink, nowMs: number): PeerLink | undefined {
-    const chosen = inUse.choose(best, nowMs);
+  function say(inUse: ActiveLink, best: PeerLink): PeerLink | undefined {
+    const chosen = inUse.choose(best);
     inUse.sent(best);
     return chosen;
   }
@@ -298,44 +313,45 @@ describe('the link that messages take', () => {
   it('changes when all that it carried has arrived', () => {
     const [first, better] = [link(), link()];
     const inUse = new ActiveLink();
-    expect(say(inUse, first, 1_000)).to.equal(first);
-    expect(say(inUse, better, 1_001)).to.equal(first);
+    expect(say(inUse, first)).to.equal(first);
+    expect(say(inUse, better)).to.equal(first);
     first.pongs = 1;
-    expect(say(inUse, better, 1_002)).to.equal(better);
-    expect(say(inUse, first, 1_003)).to.equal(better);
+    expect(say(inUse, better)).to.equal(better);
+    expect(say(inUse, first)).to.equal(better);
   });
 
   it('stays while a message may be in flight', () => {
     const [first, better] = [link(), link()];
     const inUse = new ActiveLink();
-    say(inUse, first, 0);
-    for (let nowMs = 1; nowMs < 900; nowMs += 1) {
-      expect(say(inUse, better, nowMs)).to.equal(first);
-      first.pongs = nowMs - 1; // always one behind
+    say(inUse, first);
+    for (let sent = 1; sent < 900; sent += 1) {
+      expect(say(inUse, better)).to.equal(first);
+      first.pongs = sent - 1; // always one behind
     }
   });
 
   it('changes immediately when it has ended', () => {
     const [first, better] = [link(), link()];
     const inUse = new ActiveLink();
-    say(inUse, first, 1_000);
+    say(inUse, first);
     Object.assign(first, { isUsable: false });
-    expect(say(inUse, better, 1_001)).to.equal(better);
+    expect(say(inUse, better)).to.equal(better);
   });
 
   it('changes immediately when the peer has only answered on the better one', () => {
     const [first, better] = [link(), Object.assign(link(), { hello: {} })];
     const inUse = new ActiveLink();
-    say(inUse, first, 1_000);
-    expect(say(inUse, better, 1_001)).to.equal(better);
+    say(inUse, first);
+    expect(say(inUse, better)).to.equal(better);
   });
 
-  it('changes after a while when messages never pause', () => {
+  it('stays while a large batch waits, which a ping would overtake', () => {
     const [first, better] = [link(), link()];
     const inUse = new ActiveLink();
-    say(inUse, first, 0);
-    let nowMs = 0;
-    while (say(inUse, better, nowMs) === first) nowMs += 5;
-    expect(nowMs).to.be.within(900, 1_100);
+    say(inUse, first);
+    Object.assign(first, { out: { hasLarge: true } });
+    say(inUse, better);
+    first.pongs = 1;
+    expect(say(inUse, better)).to.equal(first);
   });
 });

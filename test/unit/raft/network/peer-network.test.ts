@@ -13,6 +13,12 @@ function heartbeat(round: number): RaftMessage {
   return { type: 'heartbeat', to: 2 as MemberId, term: 1 as Term, commit: 0 as LogIndex, round };
 }
 
+function append(bytes: number): RaftMessage {
+  const previous = { index: 0 as LogIndex, term: 0 as Term };
+  const entries = [{ index: 1 as LogIndex, term: 1 as Term, type: 'commands', data: Buffer.alloc(bytes) } as const];
+  return { type: 'appendRequest', to: 2 as MemberId, term: 1 as Term, commit: 0 as LogIndex, previous, entries };
+}
+
 /** Networks whose channels are connected directly; links can be counted and broken. */
 class Wires {
   readonly clock = new SimulatedClock();
@@ -25,6 +31,8 @@ class Wires {
   isDown = false;
   /** The links that this node dials are never answered. */
   unanswered: NodeId | undefined;
+  /** Frames on the links that this node has dialed are read, but no longer arrive. */
+  blackHole: NodeId | undefined;
   /** The node that reported a silent connection, for each report. */
   readonly silences: NodeId[] = [];
   private readonly breakers: (() => void)[] = [];
@@ -107,6 +115,7 @@ class Wires {
     for (;;) {
       const { value, done } = await Promise.race([iterator.next(), broken]);
       if (done === true) return;
+      if (this.blackHole === dialer) continue;
       const key = `${sender} over ${dialer}`;
       if (value[0] === FRAME_KIND.BATCH) this.batches.set(key, (this.batches.get(key) ?? 0) + 1);
       yield Buffer.from(value);
@@ -234,6 +243,50 @@ describe('the network between directors', () => {
     expect(wires.got.get(b.node)?.at(-1)).to.equal(100);
     expect(wires.silences.length).to.be.within(2, 20);
     expect(new Set(wires.silences)).to.deep.equal(new Set([a.node]));
+  });
+
+  it('notices silence on the connection that entries use, while heartbeats use a better one', async () => {
+    const wires = new Wires();
+    const [a, b] = [wires.add('d1'), wires.add('d2')];
+    wires.say(b, a, 1);
+    await wires.clock.advance(10);
+    a.send(b.node, GROUP, 1 as MemberId, append(10));
+    wires.say(a, b, 1);
+    await wires.clock.advance(10);
+    wires.say(a, b, 2);
+    await wires.clock.advance(10);
+    wires.blackHole = b.node;
+    for (let round = 3; round <= 50; round += 1) {
+      a.send(b.node, GROUP, 1 as MemberId, append(10));
+      wires.say(a, b, round);
+      await wires.clock.advance(100);
+    }
+    expect(wires.got.get(b.node)?.slice(0, 5)).to.deep.equal([1, 2, 3, 4, 5]);
+    expect(a.counters.silences).to.equal(1);
+    expect(wires.lost.get(a.node)).to.include(b.node);
+  });
+
+  it('drops large appends over the budget, but neither heartbeats nor the small appends of other groups', async () => {
+    const wires = new Wires();
+    const [a, b] = [wires.add('d1', { peerBytesMax: 1_000_000 }), wires.add('d2')];
+    const dropsOf = (group: number, message: RaftMessage): number => {
+      const before = a.counters.droppedOverBudget;
+      a.send(b.node, group as GroupId, 1 as MemberId, message);
+      return a.counters.droppedOverBudget - before;
+    };
+    expect(dropsOf(1, append(3_000_000))).to.equal(0);
+    expect(dropsOf(1, heartbeat(1))).to.equal(0);
+    expect(dropsOf(2, append(100))).to.equal(0);
+    expect(dropsOf(1, append(100))).to.equal(1);
+    expect(dropsOf(3, append(300_000))).to.equal(1);
+  });
+
+  it('drops control messages when a megabyte of them waits for a link', () => {
+    const wires = new Wires();
+    const [a, b] = [wires.add('d1'), wires.add('d2')];
+    wires.unanswered = a.node;
+    for (let round = 1; round <= 30_000; round += 1) wires.say(a, b, round);
+    expect(a.waitingBytes).to.be.within(2 ** 20, 2 ** 20 + 1_000);
   });
 
   it('ignores an installSnapshot that came without its bytes', async () => {
