@@ -6,11 +6,13 @@ import { messageBytes, writeMessage } from './encode-messages.js';
 import { FRAME_KIND } from './link-frames.js';
 
 /**
- * The large messages to one peer that wait for the end of the event-loop iteration. It refers to the data of log
+ * Large messages to one peer that wait for the end of the event-loop iteration. It refers to the data of log
  * entries, which all peers share, and copies them only when a part of them is sent.
  */
 export class LargeBatch {
-  private pieces: Uint8Array[] = [];
+  /** The group of each message. */
+  readonly groups: GroupId[] = [];
+  private readonly pieces: Uint8Array[] = [];
   private bytes = 0;
 
   /** The bytes of the waiting messages. */
@@ -22,6 +24,7 @@ export class LargeBatch {
   add(group: GroupId, from: MemberId, message: RaftMessage): number {
     const size = messageBytes(message);
     this.bytes += size;
+    this.groups.push(group);
     if (message.type !== 'appendRequest') {
       const piece = Buffer.allocUnsafe(size);
       writeMessage(piece, 0, group, from, message);
@@ -42,17 +45,9 @@ export class LargeBatch {
     return size;
   }
 
-  /** Removes all messages, and returns them as frames of at most `frameBytesMax` bytes. */
-  shift(frameBytesMax: number): LargeFrames | undefined {
-    if (this.bytes === 0) return undefined;
-    const frames = new LargeFrames(this.pieces, this.bytes, frameBytesMax);
-    this.clear();
-    return frames;
-  }
-
-  clear(): void {
-    this.pieces = [];
-    this.bytes = 0;
+  /** Returns the messages as frames of at most `frameBytesMax` bytes. */
+  toFrames(frameBytesMax: number): LargeFrames {
+    return new LargeFrames(this.pieces, this.bytes, frameBytesMax);
   }
 }
 

@@ -172,6 +172,23 @@ describe('messages with log entries', () => {
     expect(data.isLarge(7 as GroupId, append(21, 100_000)), 'after the backlog has left').to.equal(false);
   });
 
+  it('can be handled before the rest of their window has arrived', async () => {
+    const queue = new PacedQueue();
+    for (let number = 1; number <= 16; number += 1) queue.data.add(7 as GroupId, FROM, append(number, 250_000));
+    queue.data.moveTo(queue);
+    async function* firstHalf(): AsyncGenerator<Uint8Array> {
+      while (queue.length > 64) yield (await queue.next()).value;
+    }
+    expect(await received(firstHalf())).to.have.length(8);
+  });
+
+  it('that were dropped no longer hold back the small ones of their group', () => {
+    const { data } = new PacedQueue();
+    data.add(7 as GroupId, FROM, append(1, 3_000_000));
+    data.clear();
+    expect([data.length, data.isLarge(7 as GroupId, append(2, 100))]).to.deep.equal([0, false]);
+  });
+
   it('are sent in parts, one per millisecond while other groups send too, and otherwise as fast as they are read', async () => {
     const bytes = 100 * PART_BYTES_MAX;
     for (const isAlone of [true, false]) {
