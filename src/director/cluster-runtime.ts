@@ -212,6 +212,7 @@ export class ClusterRuntime {
       readPolicy,
       isBatching,
       uncommittedBytesMax,
+      allInheritLeases: () => this.allInheritLeases(),
       clock,
       logger,
     });
@@ -282,6 +283,7 @@ export class ClusterRuntime {
       onPeerAddress: (peer, address) => known.learn(peer, address),
       onForeignPeer: (id, address) => checkForeignCaller(memory, deps.channels, { id, address }).catch(deps.onFailed),
       selfAddress: deps.address,
+      headers: { [INHERITS_LEASES]: '1' },
       clusterId: cluster.id,
       clock,
       random,
@@ -452,7 +454,7 @@ export class ClusterRuntime {
     return false;
   }
 
-  /** Adds the leader's time to metadata commands, including those forwarded by other directors. */
+  /** Passes the metadata commands that other directors forward through the keeper of leases. */
   private inboxOf(group: GroupInbox): GroupInbox {
     if (group.id !== METADATA_GROUP) return group;
     return {
@@ -461,8 +463,17 @@ export class ClusterRuntime {
       receive: (node, from, message) => group.receive(node, from, message),
       handoverExplained: (node, note) => group.handoverExplained?.(node, note),
       unreachable: (node) => group.unreachable(node),
-      proposeHere: (command, options) => group.proposeHere(this.metadata.withLeaderTime(command), options),
+      proposeHere: (command, options) =>
+        this.metadata.leases.propose(command, options, (timed) => group.proposeHere(timed, options)),
     };
+  }
+
+  /** Whether each other voter has sent {@link INHERITS_LEASES} when it last connected. */
+  private allInheritLeases(): boolean {
+    const { members, voters, outgoing } = this.groups.metadata.status().config;
+    return members
+      .filter(({ id, node }) => node !== this.deps.node && (voters.includes(id) || outgoing.includes(id)))
+      .every(({ node }) => this.network.headersOf(node)?.[INHERITS_LEASES] !== undefined);
   }
 
   /**
@@ -643,3 +654,5 @@ const PING = methodRef(NodeService, 'ping');
 const BACKOFF_STEPS = 6;
 /** After this many attempts the directors have probably moved, or there is no quorum. */
 const SEARCH_AFTER = 3;
+/** A director with this header on its links honours the renewals that an earlier leader has confirmed but not logged. */
+const INHERITS_LEASES = 'flotilla-inherits-leases';

@@ -67,6 +67,8 @@ export class MetadataCluster {
   readonly directors: TestDirector[] = [];
   /** The newest commands that all directors know. */
   commandLevel = COMMAND_LEVEL;
+  /** False while a director could be elected that knows only the renewals in the log. */
+  allInheritLeases = true;
   private readonly access: AccessPolicy;
   private readonly random: Random;
   private readonly network = createMemoryNetwork({ clock: this.clock, latencyMs: 1 });
@@ -161,9 +163,11 @@ export class MetadataCluster {
       machine: group.machine,
       clock,
       logger: silentLogger,
+      allInheritLeases: () => this.allInheritLeases,
       ...testMetadataOptions(),
     });
-    group.onForwarded = (command, options) => group.propose(store.withLeaderTime(command), options);
+    group.onForwarded = (command, options) =>
+      store.leases.propose(command, options, (timed) => group.propose(timed, options));
     this.addresses.set(identity.id, formatAddress(address));
     const ending = new AbortController();
     const level = () => this.commandLevel;

@@ -21,7 +21,7 @@ export class LeaseClock {
 
   /** At a follower this takes at most one log entry per second. @throws RpcError as `MetadataStore.execute` */
   async nowMs(): Promise<number> {
-    const { leaderTimeMs } = this.context.host.store;
+    const leaderTimeMs = this.context.host.store.leases.nowMs;
     if (leaderTimeMs !== undefined) return leaderTimeMs;
     if (this.ownMs - this.sample.ownMs > SAMPLE_MS) {
       this.sampling ??= this.takeSample().finally(() => {

@@ -105,7 +105,7 @@ async function timeToLive(
     await context.barrier(call.timeoutMs);
     const { ttlMs, keys } = (await context.answer(command, call)).answer;
     const nowMs = await clock.nowMs();
-    const expiryMs = context.host.store.machine.leaseExpiryMs(command.lease) ?? nowMs;
+    const expiryMs = context.host.store.leases.expiryMs(command.lease) ?? nowMs;
     const remainingMs = Math.min(ttlMs, Math.max(0, expiryMs - nowMs));
     const [TTL, grantedTTL] = [Math.floor(remainingMs / 1_000), Math.round(ttlMs / 1_000)];
     const bytes = keys.reduce((sum, key) => sum + key.length, 0);

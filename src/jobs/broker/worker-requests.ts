@@ -56,11 +56,13 @@ export class WorkerRequests {
     const hasDrained = link.isDraining && link.claims.size === 0;
     if (link.outbox.size === 0 && this.revoked(link, request).length === 0 && !hasDrained) await this.hold(link);
 
-    const stop = this.revoked(link, request);
-    const lost = stop.filter((token) => !link.claims.has(token));
+    const revoked = this.revoked(link, request);
+    const lost = revoked.filter((token) => !link.claims.has(token));
     // Suppose that the worker stopped an attempt for a cancellation whose commit then fails. The next leader would
     // interrupt a job that nobody has cancelled. New attempts do not wait for the others, which have mostly been reported.
-    if (lost.length < stop.length || link.outbox.size === 0) await journal.flushed();
+    const needsCommit = lost.length < revoked.length || link.outbox.size === 0;
+    // The reply renews the worker's claims, so it leaves the cancellations to a later one if the log is slow.
+    const stop = needsCommit && !(await waitAtMost(this.deps.clock, HOLD_MS, journal.flushed())) ? [] : revoked;
     // The worker has given up this request and sent the next, so it would never receive the attempts.
     if (request.sequence !== link.sequence) return { session, start: [], stop, lost };
 

@@ -38,7 +38,7 @@ import { checkRequest, limitsAt } from './check-command.js';
 import { LEVEL_KEY, readLevel, setsLevel } from './cluster-level.js';
 import { execute, read, readRange } from './execute.js';
 import { executeInSteps } from './execute-in-steps.js';
-import type { Lease } from './lease-table.js';
+import type { Lease, LeaseTable } from './lease-table.js';
 import {
   type MemoryBudget,
   type MemoryUse,
@@ -162,6 +162,11 @@ export class KvMachine implements StateMachine {
 
   get leaseCount(): number {
     return this.state.leases.leases.size;
+  }
+
+  /** All leases, including those of the cluster itself. {@link restore} replaces the table. */
+  get leaseTable(): Pick<LeaseTable, 'has' | 'find' | 'expiredAt'> {
+    return this.state.leases;
   }
 
   /** Whether this member has applied an `openLease`. If so, all directors support the command. */

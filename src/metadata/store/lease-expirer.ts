@@ -1,8 +1,9 @@
-import { type Clock, type Logger, type ProcessHealth, processHealth, RpcError, type Timer } from '../../base/index.js';
+import { type Clock, type Logger, messageOf, type ProcessHealth, processHealth, type Timer } from '../../base/index.js';
 import type { ClusterTime } from '../machine/cluster-time.js';
 import type { KvMachine } from '../machine/kv-machine.js';
 import type { KvCommand } from '../protocol/command.js';
 import type { KvReply } from '../protocol/reply.js';
+import type { LeaseDeadlines } from './lease-deadlines.js';
 
 /** Dependencies of the leader's background tasks. */
 export interface LeaderWorkDependencies {
@@ -12,11 +13,17 @@ export interface LeaderWorkDependencies {
   execute(command: KvCommand): Promise<KvReply>;
 }
 
-/** Proposes the revocation of expired leases while this director is the leader. */
+export interface LeaseExpirerDependencies extends Omit<LeaderWorkDependencies, 'execute'> {
+  readonly time: ClusterTime;
+  readonly deadlines: LeaseDeadlines;
+  /** Resolves when the lease is gone. */
+  revoke(lease: number): Promise<unknown>;
+}
+
+/** Revokes the leases that are due, from the start of a leadership until {@link stop}. */
 export class LeaseExpirer {
-  private readonly deps: LeaderWorkDependencies;
+  private readonly deps: LeaseExpirerDependencies;
   private readonly health: ProcessHealth;
-  private time: ClusterTime | undefined;
   private timer: Timer | undefined;
   private delayMs = 0;
   /** When the timer is due. */
@@ -24,136 +31,96 @@ export class LeaseExpirer {
   /** Until this time a lease may be granted that expires sooner than those that exist. */
   private expectingUntilMs = 0;
   /** Until this time no lease expires, because its holder may still be looking for this new leader. */
-  private holdUntilMs = 0;
-  /** When the latest grace period began; see {@link HOLD_MS}. */
-  private graceSinceMs = Number.NEGATIVE_INFINITY;
+  private holdUntilMs: number;
+  /** When the grace period began; see {@link HOLD_MS}. */
+  private readonly graceSinceMs: number;
   /** The cluster time of the last check. */
   private checkedMs = 0;
-  /** Whether the overdue leases have had a grace period. With a second one, they might never expire in a slow cluster. */
-  private hasGivenGrace = false;
+  private isRevoking = false;
+  private isStopped = false;
 
-  constructor(deps: LeaderWorkDependencies) {
+  constructor(deps: LeaseExpirerDependencies) {
+    const { machine, clock } = deps;
     this.deps = deps;
-    this.health = processHealth(deps.clock);
-  }
-
-  start(time: ClusterTime): void {
-    this.stop();
-    this.time = time;
-    this.checkedMs = 0;
-    this.hasGivenGrace = false;
-    const { machine, clock } = this.deps;
-    this.holdUntilMs = clock.nowMs();
-    if (machine.leaseCount > 0) this.beginGrace();
-    this.arm(time);
+    this.health = processHealth(clock);
+    this.graceSinceMs = machine.leaseCount > 0 ? clock.nowMs() : Number.NEGATIVE_INFINITY;
+    this.holdUntilMs = this.graceUntilMs;
+    this.arm();
   }
 
   stop(): void {
-    this.time = undefined;
+    this.isStopped = true;
     this.timer?.cancel();
   }
 
-  /** Called before a lease command is proposed, because it may grant a lease that expires soon. */
+  /** Called before a lease command gets its time, because it may grant a lease that expires soon. */
   expectLease(): void {
-    const { time } = this;
-    if (time !== undefined) this.skipStall(time);
+    this.skipStall();
     this.expectingUntilMs = this.deps.clock.nowMs() + EXPECT_LEASE_MS;
-    if (time !== undefined && this.delayMs > INTERVAL_MS_MAX) this.arm(time);
+    if (this.delayMs > INTERVAL_MS_MAX) this.arm();
   }
 
-  /** In cluster time. At a starved leader, renewals that were sent in time may still be waiting in its queues. */
-  private get nextExpiryMs(): number {
-    return this.deps.machine.nextLeaseExpiryMs + this.health.scale(TOLERATED_DELAY_MS) - TOLERATED_DELAY_MS;
+  /** At a starved leader, renewals that were sent in time may still be waiting in its queues. */
+  private get toleranceMs(): number {
+    return this.health.scale(TOLERATED_DELAY_MS) - TOLERATED_DELAY_MS;
   }
 
-  private arm(time: ClusterTime): void {
-    if (this.time !== time) return;
+  private arm(): void {
+    if (this.isStopped) return;
     this.timer?.cancel();
-    const { clock } = this.deps;
+    const { machine, clock, time } = this.deps;
     const nowMs = clock.nowMs();
-    const leftMs = Math.max(this.nextExpiryMs - time.at(nowMs), this.holdUntilMs - nowMs);
+    const leftMs = Math.max(machine.nextLeaseExpiryMs + this.toleranceMs - time.at(nowMs), this.holdUntilMs - nowMs);
     // A long timer would miss a pause that ends near its due time.
     const maxMs = nowMs < Math.max(this.expectingUntilMs, this.holdUntilMs) ? INTERVAL_MS_MAX : IDLE_INTERVAL_MS_MAX;
-    this.delayMs = Math.min(maxMs, Math.max(INTERVAL_MS_MIN, leftMs));
+    // A lease that has expired only in the log may become due at any time.
+    this.delayMs = leftMs <= 0 ? INTERVAL_MS_MAX : Math.min(maxMs, Math.max(INTERVAL_MS_MIN, leftMs));
     this.dueMs = nowMs + this.delayMs;
-    this.timer = this.health.setTimer(this.delayMs, () => void this.endExpired(time));
+    this.timer = this.health.setTimer(this.delayMs, () => this.endExpired());
   }
 
-  private skipStall(time: ClusterTime): void {
+  private skipStall(): void {
     const pausedMs = this.health.pausedSince(this.dueMs);
     if (pausedMs <= TOLERATED_DELAY_MS) return;
     this.dueMs = this.health.nowMs();
-    time.skip(pausedMs);
+    this.deps.time.skip(pausedMs);
     this.deps.logger.warn(
       { stalledMs: Math.round(pausedMs) },
       'this leader was suspended; that time does not count against leases',
     );
   }
 
-  private async endExpired(time: ClusterTime): Promise<void> {
-    const { clock } = this.deps;
+  private endExpired(): void {
+    const { clock, time } = this.deps;
     const isLate = this.health.pausedSince(this.dueMs) > 0;
     // The grace period may have ended during a short stall, in which the last holders have returned.
     const hasMissedGraceEnd = isLate && this.dueMs - this.delayMs < this.graceUntilMs;
-    this.skipStall(time);
-    this.dueMs = Number.POSITIVE_INFINITY;
+    this.skipStall();
     // After a short stall, renewals that arrived in time may still be unread. So this check covers only the time until
     // the previous one, and the next one leaves time to propose them.
     const nowMs = isLate ? this.checkedMs : time.at(clock.nowMs());
     this.checkedMs = time.at(clock.nowMs());
-    this.delayMs = 0; // This keeps `expectLease` from starting a second timer.
-    this.extendGrace();
-    if (clock.nowMs() >= this.holdUntilMs && !hasMissedGraceEnd) {
-      if (this.nextExpiryMs > nowMs) this.hasGivenGrace = false;
-      else await this.expire(time, nowMs);
-    }
-    if (isLate) this.holdUntilMs = Math.max(this.holdUntilMs, clock.nowMs() + INTERVAL_MS_MAX);
-    this.arm(time);
-  }
-
-  /** A no-op goes first, because a proposed expiry cannot be withdrawn if commits turn out to be stalled. */
-  private async expire(time: ClusterTime, nowMs: number): Promise<void> {
-    if (!this.hasGivenGrace && !(await this.commitInTime(NO_OP, time))) return;
-    // Renewals that were proposed before the no-op may have left nothing to expire.
-    if (this.nextExpiryMs <= nowMs) await this.commitInTime({ type: 'expireLeases', nowMs: 0 }, time);
-  }
-
-  /**
-   * Resolves to whether a command has committed without delay, and this director still leads. During a delay, such as a
-   * disk stall, no lease could be renewed. That time is skipped, and holders get a grace period.
-   */
-  private async commitInTime(command: KvCommand, time: ClusterTime): Promise<boolean> {
-    const { clock } = this.deps;
-    const startMs = clock.nowMs();
-    const hasCommitted = await this.commit(command);
-    if (this.time !== time) return false;
-    const tookMs = clock.nowMs() - startMs;
-    if (hasCommitted && tookMs <= TOLERATED_DELAY_MS) return true;
-    time.skip(tookMs);
-    this.beginGrace();
-    return false;
-  }
-
-  /** Resolves to whether the command has succeeded. */
-  private async commit(command: KvCommand): Promise<boolean> {
-    try {
-      await this.deps.execute(command);
-      return true;
-    } catch (thrown) {
-      this.deps.logger.debug({ error: RpcError.from(thrown).message }, 'expired leases could not be revoked yet');
-      return false;
-    }
-  }
-
-  private beginGrace(): void {
-    this.hasGivenGrace = true;
-    this.graceSinceMs = this.deps.clock.nowMs();
-    this.extendGrace();
-  }
-
-  /** The holders' reconnects may starve the leader only after the grace period has begun. */
-  private extendGrace(): void {
+    // The holders' reconnects may starve the leader only after the grace period has begun.
     this.holdUntilMs = Math.max(this.holdUntilMs, this.graceUntilMs);
+    const isHeld = clock.nowMs() < this.holdUntilMs || hasMissedGraceEnd;
+    if (isLate) this.holdUntilMs = Math.max(this.holdUntilMs, clock.nowMs() + INTERVAL_MS_MAX);
+    this.arm();
+    if (!isHeld && !this.isRevoking) void this.revokeDue(nowMs - this.toleranceMs);
+  }
+
+  private async revokeDue(nowMs: number): Promise<void> {
+    const { deadlines, revoke, logger } = this.deps;
+    const { ending } = deadlines;
+    this.isRevoking = true;
+    // What is left in `ending` after a round has failed, and waits for the next check.
+    do {
+      if (ending.size === 0) deadlines.endDue(nowMs);
+      if (ending.size === 0) break;
+      const revocations = [...ending].map((lease) => revoke(lease).then(() => ending.delete(lease)));
+      const failure = (await Promise.allSettled(revocations)).find((result) => result.status === 'rejected');
+      if (failure) logger.debug({ error: messageOf(failure.reason) }, 'expired leases could not be revoked yet');
+    } while (ending.size === 0 && !this.isStopped);
+    this.isRevoking = false;
   }
 
   private get graceUntilMs(): number {
@@ -161,17 +128,14 @@ export class LeaseExpirer {
   }
 }
 
-/** No lease command can serve as a no-op, because the store gives it the leader's current time. */
-const NO_OP: KvCommand = { type: 'txn', compare: [], thenOps: [], elseOps: [] };
 /**
- * Grace period in which a leader expires no lease, after its election or a write stall. Leases do not age while there
- * is no leader, but their holders reconnect with backoff, so the least recently renewed leases would otherwise expire
- * before their holders return.
+ * Grace period in which a leader expires no lease, after its election. Holders reconnect with backoff, so short leases
+ * would otherwise expire before their holders return.
  */
 const HOLD_MS = 3_000;
-/** A longer pause of this process, or a slower commit, does not count against leases. */
+/** A longer pause of this process does not count against leases. */
 const TOLERATED_DELAY_MS = 1_000;
-/** Without a stall, a lease ends at most this long, plus the time of two commits, after it has expired. */
+/** Without a stall, a lease ends at most this long, plus the time of a commit, after it has expired. */
 const INTERVAL_MS_MAX = 100;
 const INTERVAL_MS_MIN = 10;
 /** Maximum interval between expiry checks while no lease command is proposed. */

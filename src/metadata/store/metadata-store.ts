@@ -1,6 +1,5 @@
 import { type Clock, decodeByteList, encodeByteList, LIMITS, type Logger, RpcError } from '../../base/index.js';
 import type { CommandSettle, Consistency, LeadershipView, ProposeOptions, ReplicatedGroup } from '../../raft/index.js';
-import { ClusterTime } from '../machine/cluster-time.js';
 import type { KvMachine } from '../machine/kv-machine.js';
 import { joinAnswer } from '../machine/split-ranges.js';
 import type { KvWatch, KvWatchOptions } from '../machine/watch.js';
@@ -12,12 +11,12 @@ import { encodeReply } from '../protocol/reply-encoder.js';
 import { asUserRequest, countPuts, hasTime, withTime } from '../protocol/request-bytes.js';
 import type { ReadPolicy } from '../read-policy.js';
 import { HistoryCompactor, type HistoryOptions } from './history-compactor.js';
-import { LeaseExpirer } from './lease-expirer.js';
+import { LeaseKeeper, type LeaseKeeperDependencies, leaseRequestOf } from './lease-keeper.js';
 import { ReadScheduler } from './read-scheduler.js';
 import { ReplyBudget, type ReplyReader } from './reply-budget.js';
 import { type WriteOptions, WriteWindows } from './write-windows.js';
 
-export interface MetadataStoreDependencies {
+export interface MetadataStoreDependencies extends Pick<LeaseKeeperDependencies, 'allInheritLeases'> {
   /** The group that replicates `machine`. */
   readonly group: ReplicatedGroup;
   readonly machine: KvMachine;
@@ -67,18 +66,18 @@ export interface AdmittedRequest {
 
 /**
  * The metadata store as a director uses it: this member's `KvMachine`, and the Raft group that replicates it. It works
- * on every director, because commands are forwarded to the leader. On the leader, the store also expires leases and
+ * on every director, because commands are forwarded to the leader. On the leader, the store also keeps the leases and
  * compacts the history.
  *
  * A lease command gets the leader's time, whoever proposes it: other directors set `nowMs` to 0, and the leader sets it
- * to its `ClusterTime`, including in forwarded commands ({@link withLeaderTime}).
+ * to its `ClusterTime`, including in forwarded commands ({@link LeaseKeeper.propose}).
  */
 export class MetadataStore {
   readonly machine: KvMachine;
   readonly group: ReplicatedGroup;
   readonly readPolicy: ReadPolicy;
+  readonly leases: LeaseKeeper;
   private readonly clock: Clock;
-  private readonly expirer: LeaseExpirer;
   private readonly history: HistoryCompactor;
   /** Schedules users' reads of ranges and history. */
   readonly reads: ReadScheduler;
@@ -88,8 +87,7 @@ export class MetadataStore {
   private readonly proposeList = this.submitAllEncoded.bind(this);
   private readonly isBatching: () => boolean;
   private readonly stopListening: () => void;
-  /** Set while this director is the leader. */
-  private time: ClusterTime | undefined;
+  private isLeading = false;
 
   constructor(deps: MetadataStoreDependencies) {
     const { group, machine, clock, logger } = deps;
@@ -101,7 +99,7 @@ export class MetadataStore {
     this.reads = new ReadScheduler(clock);
     this.replies = new ReplyBudget(clock);
     this.windows = new WriteWindows(clock, deps.uncommittedBytesMax ?? Number.POSITIVE_INFINITY);
-    this.expirer = new LeaseExpirer({ machine, clock, logger, execute: (command) => this.execute(command) });
+    this.leases = new LeaseKeeper(deps);
     this.history = new HistoryCompactor(
       { machine, clock, logger, execute: (command) => this.execute(command) },
       deps.history,
@@ -169,7 +167,10 @@ export class MetadataStore {
       return;
     }
     if (replyBytes === 0) {
-      this.windows.submit(reader.user, this.proposeOne, request, options, settle);
+      // This priority gives renewals a window of their own, and the control lane to the leader.
+      const isRenewal = leaseRequestOf(request)?.command.type === 'keepAlive';
+      const writing = isRenewal ? ({ timeoutMs: options.timeoutMs, priority: 'urgent' } as const) : options;
+      this.windows.submit(reader.user, this.proposeOne, request, writing, settle);
       return;
     }
     const endMs = this.clock.nowMs() + options.timeoutMs;
@@ -217,7 +218,7 @@ export class MetadataStore {
     const count = countPuts(requests);
     if (count === undefined) settle.reject(notAListOfPuts());
     else if (count > LIMITS.kvSessionCommandsMax) settle.reject(tooMany(count));
-    else if (this.time === undefined || !this.isBatching()) this.submitEach(requests, options, settle);
+    else if (!this.isLeading || !this.isBatching()) this.submitEach(requests, options, settle);
     else this.group.submitAll(requests, count, options, new Submission(this, requests, true, options, settle));
   }
 
@@ -244,22 +245,6 @@ export class MetadataStore {
     return this.machine.watch(options, wake, origin);
   }
 
-  /**
-   * Adds the leader's time to a command that another director has forwarded to this one. The network between directors
-   * has to do this before it proposes the command.
-   */
-  withLeaderTime(command: Uint8Array): Uint8Array {
-    const { time } = this;
-    if (time === undefined || !hasTime(command)) return command;
-    this.expirer.expectLease();
-    return withTime(command, time.at(this.clock.nowMs()));
-  }
-
-  /** The current cluster time, by which leases expire; `undefined` unless this director is the leader. */
-  get leaderTimeMs(): number | undefined {
-    return this.time?.at(this.clock.nowMs());
-  }
-
   /** Stops the background work. Idempotent. */
   close(): void {
     this.stopListening();
@@ -282,11 +267,21 @@ export class MetadataStore {
   }
 
   private submit(request: Uint8Array, options: ProposeOptions | undefined, settle: CommandSettle): void {
-    if (this.time === undefined) {
-      this.forward(request, options, settle);
+    if (!hasTime(request)) {
+      this.submitToLog(request, options, settle);
       return;
     }
-    this.group.submit(this.withLeaderTime(request), options, new Submission(this, request, false, options, settle));
+    const toLog = (timed: Uint8Array) =>
+      new Promise<Uint8Array>((resolve, reject) => this.submitToLog(timed, options, { resolve, reject }));
+    this.leases.propose(request, options, toLog).then(
+      (reply) => settle.resolve(reply),
+      (error: unknown) => settle.reject(RpcError.from(error)),
+    );
+  }
+
+  private submitToLog(request: Uint8Array, options: ProposeOptions | undefined, settle: CommandSettle): void {
+    if (this.isLeading) this.group.submit(request, options, new Submission(this, request, false, options, settle));
+    else this.forward(request, options, settle);
   }
 
   /** Proposes a request wherever the leader is. */
@@ -297,29 +292,19 @@ export class MetadataStore {
     );
   }
 
-  /**
-   * A lease command was rejected because the disk is full, so no lease can be renewed. Skips the time since the last
-   * lease command.
-   */
-  onLeaseDiskFull(): void {
-    const { time, machine } = this;
-    if (time !== undefined) time.skip(time.at(this.clock.nowMs()) - machine.clockMs);
-  }
-
   private onLeadership({ isLeading }: LeadershipView): void {
     if (!isLeading) {
       this.stopLeading();
       return;
     }
-    // Every leadership needs a new one, because the commands since the last one have advanced cluster time.
-    this.time = new ClusterTime(this.machine.clockMs, this.clock.nowMs());
-    this.expirer.start(this.time);
+    this.isLeading = true;
+    this.leases.start();
     this.history.start();
   }
 
   private stopLeading(): void {
-    this.time = undefined;
-    this.expirer.stop();
+    this.isLeading = false;
+    this.leases.stop();
     this.history.stop();
   }
 }
@@ -393,7 +378,6 @@ class Submission implements CommandSettle {
   }
 
   reject(error: RpcError): void {
-    if (error.reason === 'DISK_FULL' && hasTime(this.request)) this.store.onLeaseDiskFull();
     // A leader that is transferring leadership replies with `NO_LEADER`.
     if (error.reason !== 'NOT_LEADER' && error.reason !== 'NO_LEADER') this.settle.reject(error);
     else if (this.isList) this.store.submitEach(this.request, this.options, this.settle);

@@ -1,4 +1,4 @@
-import { type Clock, type Logger, type NodeId, RpcError, silentLogger } from '../../base/index.js';
+import { type Clock, type Logger, type NodeId, RpcError, silentLogger, waitAtMost } from '../../base/index.js';
 import type { Comparison, MetadataStore, PutOp, TxnOp, TxnReply } from '../../metadata/index.js';
 import type {
   RegistryChange,
@@ -48,6 +48,7 @@ export class RegistryStore {
   /** The cluster's id. Revisions of the same epoch are comparable, also between directors. */
   readonly epoch: string;
   private readonly metadata: RegistryStoreDependencies['metadata'];
+  private readonly clock: Clock;
   private readonly workers: RegisteredWorkers;
   private readonly renewals: RenewalBatcher;
   private readonly idGuard: IdGuard;
@@ -55,6 +56,7 @@ export class RegistryStore {
   constructor({ metadata, clusterId, clock, probeInstance, logger = silentLogger }: RegistryStoreDependencies) {
     this.epoch = clusterId;
     this.metadata = metadata;
+    this.clock = clock;
     this.workers = new RegisteredWorkers(metadata);
     this.renewals = new RenewalBatcher(metadata, clock);
     this.idGuard = new IdGuard({ metadata, probeInstance, logger });
@@ -114,17 +116,11 @@ export class RegistryStore {
       const others = ownsAddress ? this.othersAtAddress(registration) : [];
       const isThere = others.length === 0 && present !== undefined && isSame(present.record, worker);
       if (isThere && (await this.renewals.keepAlive(present.lease)) !== undefined) return present.record;
-      const lease = await this.grantLease(worker.leaseMs);
-      const ops = [...removalOps(others, 'replaced'), putOp(worker, lease)];
-      const compare = [...others.map(isUnchanged), present === undefined ? isAbsent(id) : isUnchanged(present)];
-      const { succeeded, revision } = await this.write(compare, ops);
-      if (succeeded) {
-        revokeLeases(this.metadata, others, COMMAND_TIMEOUT_MS);
-        if (present !== undefined) revokeLeases(this.metadata, [present], COMMAND_TIMEOUT_MS);
-        return { ...worker, revision };
-      }
-      // Competing registrations of one worker could otherwise use up the leases of the cluster.
-      revokeLeases(this.metadata, [{ lease }], COMMAND_TIMEOUT_MS);
+      const storing = this.store(worker, present, others);
+      // The worker sends no renewal while it waits for this answer.
+      if (present !== undefined && own !== undefined) await this.renewDuring(storing, present.lease, own.leaseMs);
+      const { succeeded, revision } = await storing;
+      if (succeeded) return { ...worker, revision };
     }
     throw changedTooOften(id);
   }
@@ -222,12 +218,35 @@ export class RegistryStore {
   /** Gives a worker a lease of another length. Returns a length that it can rely on; `undefined` if none was asked for. */
   private async replaceLease(present: LeasedWorker, leaseMs: number | undefined): Promise<number | undefined> {
     if (leaseMs === undefined || leaseMs === present.record.leaseMs) return undefined;
-    const worker = { ...present.record, leaseMs };
-    const lease = await this.grantLease(leaseMs);
-    const { succeeded } = await this.write([isUnchanged(present)], [putOp(worker, lease)]);
-    revokeLeases(this.metadata, [succeeded ? present : { lease }], COMMAND_TIMEOUT_MS);
-    // Another director may have made the same change, because the worker has asked both.
-    return succeeded ? leaseMs : Math.min(leaseMs, present.record.leaseMs);
+    const replacing = this.store({ ...present.record, leaseMs }, present, []);
+    // The renewal must not wait for a slow log. And another director may have made the same change, because the worker
+    // has asked both.
+    const isDone = await waitAtMost(this.clock, present.record.leaseMs / RENEWALS_PER_LEASE, replacing);
+    return isDone && (await replacing).succeeded ? leaseMs : Math.min(leaseMs, present.record.leaseMs);
+  }
+
+  /** Writes a worker's record under a new lease, in place of `present` and `others`, unless one of them has changed. */
+  private async store(
+    worker: Omit<WorkerRecord, 'revision'>,
+    present: LeasedWorker | undefined,
+    others: readonly LeasedWorker[],
+  ): Promise<WriteResult> {
+    const lease = await this.grantLease(worker.leaseMs);
+    const compare = [...others.map(isUnchanged), present === undefined ? isAbsent(worker.id) : isUnchanged(present)];
+    const writing = this.write(compare, [...removalOps(others, 'replaced'), putOp(worker, lease)]);
+    await this.renewDuring(writing, lease, worker.leaseMs);
+    const result = await writing;
+    const replaced = present === undefined ? others : [...others, present];
+    // Competing registrations of one worker could otherwise use up the leases of the cluster.
+    revokeLeases(this.metadata, result.succeeded ? replaced : [{ lease }], COMMAND_TIMEOUT_MS);
+    return result;
+  }
+
+  /** Keeps a lease alive until `work` is done, which may take longer than the lease behind large values. */
+  private async renewDuring(work: Promise<unknown>, lease: number, leaseMs: number): Promise<void> {
+    while (!(await waitAtMost(this.clock, leaseMs / RENEWALS_PER_LEASE, work))) {
+      this.renewals.keepAlive(lease).catch(() => undefined);
+    }
   }
 
   /** The latest record of a worker in the cluster, which may be newer than this director's copy. */
@@ -311,6 +330,7 @@ function putOp(worker: Omit<WorkerRecord, 'revision'>, lease: number): PutOp {
 }
 
 const ATTEMPTS_MAX = 5;
+const RENEWALS_PER_LEASE = 3;
 /** Maximum number of workers that one registration removes. It keeps the transaction within its limits. */
 const REMOVED_MAX = 64;
 /** Long enough for a slow cluster, where an error would only make the worker start again. */

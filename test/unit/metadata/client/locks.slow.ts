@@ -114,7 +114,8 @@ describe('metadata locks', () => {
     for (const { group } of cluster.directors) {
       const barrier = group.readBarrier.bind(group);
       group.readBarrier = (...given) => {
-        reads += 1;
+        // The leader confirms a renewal with a barrier of its own, which reads no key.
+        if (given[0] !== 'lease') reads += 1;
         return barrier(...given);
       };
     }

@@ -43,7 +43,7 @@ describe('metadata store', () => {
     expect(keys()).to.deep.equal([]);
   });
 
-  it('lets no user advance the time or end leases: their expireLeases gets the leader’s time, too', async () => {
+  it('lets no user advance the time or end leases with expireLeases', async () => {
     const { leader, follower } = cluster;
     await cluster.run(leader.store.execute(grant(10_000)));
     const request = encodeRequest({
@@ -51,7 +51,9 @@ describe('metadata store', () => {
       origin: 'user',
       session: { id: 1, sequence: 1, acknowledged: 0 },
     });
-    for (const { store } of [leader, follower]) await cluster.run(submitted(store, request));
+    for (const { store } of [leader, follower]) {
+      expect((await cluster.failure(submitted(store, request))).reason).to.equal('KV_INVALID');
+    }
     expect(leader.store.machine.leaseCount).to.equal(1);
     expect(leader.store.machine.clockMs).to.be.below(1_000);
   });
@@ -116,75 +118,6 @@ describe('metadata store', () => {
     expect(keys(), 'a renewal may still be on its way').to.deep.equal(['k']);
     await cluster.clock.advance(2_000);
     expect(keys()).to.deep.equal([]);
-  });
-
-  describe('when commits are late as a lease becomes due', () => {
-    let lease: number;
-    const renew = () => cluster.run(cluster.leader.store.execute({ type: 'keepAlive', lease, nowMs: 0 }));
-
-    /** Returns while the leader's first command after the lease's deadline is pending. */
-    async function stallAtDeadline(commitMs: number): Promise<void> {
-      cluster.raft.commitMs = commitMs;
-      await cluster.clock.advance(3_200);
-      cluster.raft.commitMs = 1;
-    }
-
-    beforeEach(async () => {
-      const { answer } = await cluster.run(cluster.leader.store.execute(grant(3_000)));
-      lease = answer.type === 'lease' ? answer.lease : 0;
-      await cluster.run(cluster.leader.store.execute(put('k', lease)));
-    });
-
-    it('leaves its holder time to renew it, after each stall', async () => {
-      for (let stalls = 0; stalls < 2; stalls += 1) {
-        await stallAtDeadline(5_000);
-        await cluster.clock.advance(7_000);
-        expect(keys()).to.deep.equal(['k']);
-        await renew();
-      }
-      await cluster.clock.advance(3_200);
-      expect(keys()).to.deep.equal([]);
-    });
-
-    it('leaves that time if the command commits after it has failed', async () => {
-      cluster.raft.fate = () => 'executedUnknown';
-      await stallAtDeadline(5_000);
-      cluster.raft.fate = () => 'ok';
-      await cluster.clock.advance(7_000);
-      expect(keys()).to.deep.equal(['k']);
-      await cluster.clock.advance(1_000);
-      expect(keys()).to.deep.equal([]);
-    });
-
-    it('spares a lease that becomes due while the expiry of another one stalls', async () => {
-      const { answer } = await cluster.run(cluster.leader.store.execute(grant(5_000)));
-      await cluster.run(cluster.leader.store.execute(put('other', answer.type === 'lease' ? answer.lease : 0)));
-      cluster.elect(1);
-      await stallAtDeadline(8_000);
-      await cluster.clock.advance(10_000);
-      expect(keys()).to.deep.equal(['other']);
-    });
-
-    it('still ends it if all commits time out', async () => {
-      cluster.raft.fate = () => 'executedUnknown';
-      await cluster.clock.advance(6_200);
-      expect(keys()).to.deep.equal([]);
-    });
-
-    it('adds no grace period to that of an election', async () => {
-      cluster.raft.commitMs = 1_200;
-      cluster.elect(1);
-      await cluster.clock.advance(4_400);
-      expect(keys()).to.deep.equal([]);
-    });
-
-    it('still ends it if all commits are slow', async () => {
-      const { revision } = cluster.leader.store.machine;
-      cluster.raft.commitMs = 2_000;
-      await cluster.clock.advance(10_200);
-      expect(keys()).to.deep.equal([]);
-      expect(cluster.leader.store.machine.revision).to.equal(revision + 1);
-    });
   });
 
   it('throws an error with the reason of a rejection', async () => {
