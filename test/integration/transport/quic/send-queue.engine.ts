@@ -60,8 +60,29 @@ for (const engine of ['addon', 'matrixai'] as const) {
   }
 }
 
+describe('a stream with a frame header of more than 12 bytes (addon)', () => {
+  it('stays queued, however little room a packet has', async () => {
+    const [client, server] = await connected('addon', 2 ** 29);
+    // An id of 8 bytes and an offset of 4 make the header as long as an id from 16,384 and an offset from 1 GiB do.
+    const id = 2 ** 30;
+    for (let half = 0; half < 2; half += 1) {
+      client.streamSend(id, Buffer.alloc(2 ** 13), false);
+      while (passOne(client, server) || passOne(server, client));
+    }
+    expect(server.streamRecv(id, Buffer.alloc(2 ** 15))).to.equal(2 ** 14);
+    for (let packetBytes = 40; packetBytes < 70; packetBytes += 1) {
+      client.streamSend(id, Buffer.from('more'), false);
+      passOne(client, server, packetBytes);
+      while (passOne(client, server) || passOne(server, client));
+      expect(read(server, id), `after a packet of ${packetBytes} bytes`).to.equal('more');
+    }
+    client.free();
+    server.free();
+  });
+});
+
 /** A client and a server without sockets, with a complete handshake and nothing in flight. */
-async function connected(engine: EngineName): Promise<[NativeConnection, NativeConnection]> {
+async function connected(engine: EngineName, streamsMax = 10): Promise<[NativeConnection, NativeConnection]> {
   const config = (await loadEngine(engine)).configure({
     ...(await pemFor('worker', 'w1')),
     verifiesPeer: true,
@@ -73,7 +94,7 @@ async function connected(engine: EngineName): Promise<[NativeConnection, NativeC
     packetBytes: PACKET_BYTES,
     connectionWindowBytes: 100_000,
     streamWindowBytes: 100_000,
-    streamsMax: 10,
+    streamsMax,
     datagramQueueLength: 4,
   });
   const [client, server] = [config.connect(serverNameOf('worker'), randomBytes(20)), config.accept(randomBytes(20))];
@@ -82,8 +103,8 @@ async function connected(engine: EngineName): Promise<[NativeConnection, NativeC
 }
 
 /** Delivers one datagram, and returns whether there was one. */
-function passOne(from: NativeConnection, to: NativeConnection): boolean {
-  const datagram = Buffer.alloc(PACKET_BYTES);
+function passOne(from: NativeConnection, to: NativeConnection, packetBytes = PACKET_BYTES): boolean {
+  const datagram = Buffer.alloc(packetBytes);
   const size = from.send(datagram);
   if (size > 0) to.recv(datagram.subarray(0, size));
   return size > 0;
