@@ -104,6 +104,10 @@ export const LIMITS = {
   reassemblyBytesMax: 128 * MiB,
   /** Length of an error message. Longer ones are truncated with `…`. */
   errorMessageCharsMax: 1_024,
+  /** Streams after which a QUIC connection is replaced. In quiche 0.18, a stream after the 4,096th can stall past 1 GiB. */
+  quicStreamsToReplace: 3_000,
+  /** Further streams that it carries until its replacement is ready. */
+  quicStreamsSpare: 1_000,
   /** Number of direct and indirect causes of an exception that are described, or passed on from a pool. */
   errorCausesMax: 16,
   /** Size of an encoded error at which its `details` are replaced by `{ omitted }`. */

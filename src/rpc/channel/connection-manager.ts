@@ -91,8 +91,8 @@ export class ConnectionManager implements ConnectionOwner {
   private bulk: ClientConnection | undefined;
   /** Why the bulk port could not be reached. While this is set, bulk streams use the main connection. */
   private bulkFailure: CloseReason | undefined;
-  /** Whether a working bulk connection was retired. Calls then wait for the next one's hello, because the peer may still reject it. */
-  private isReplacingBulk = false;
+  /** A working bulk connection that was retired. The next one takes no calls before its hello, because the peer may still reject it. */
+  private retiredBulk: ClientConnection | undefined;
   /** The bulk connection on which nothing has arrived in time. Calls do not wait for its handshake. */
   private overdueBulk: ClientConnection | undefined;
   /** The IP address and the id of the peer that last answered a hello. A name may resolve to several nodes. */
@@ -131,6 +131,11 @@ export class ConnectionManager implements ConnectionOwner {
     if (current?.takesNoCalls !== true) return current;
     if (this.dialing === undefined) this.rotate();
     return undefined;
+  }
+
+  /** Whether a new stream waits for the replacement of a connection that has none left. It does so only for the first attempt. */
+  awaitsReplacement(connection: ClientConnection): boolean {
+    return connection.streamCallsLeft <= 0 && this.dialing !== undefined && this.attempt === 0;
   }
 
   /** Connects if the manager is idle. After a failure, the next attempt follows after the backoff. */
@@ -214,7 +219,8 @@ export class ConnectionManager implements ConnectionOwner {
       const isBetweenDirectors = this.options.identity.role === 'director' && target.role === 'director';
       this.awaitBulk(this.bulk, Math.max(isBetweenDirectors ? SNAPSHOT_WAIT_MS_MIN : BULK_WAIT_MS_MIN, 2 * rttMs));
     }
-    if (this.bulk.state === 'open' && !this.isReplacingBulk) return this.bulk;
+    if (this.bulk.state === 'open' && this.retiredBulk === undefined) return this.bulk;
+    if (this.retiredBulk?.hasSpareStream === true) return this.retiredBulk;
     return this.bulk === this.overdueBulk ? main : undefined;
   }
 
@@ -280,7 +286,7 @@ export class ConnectionManager implements ConnectionOwner {
   onHello(connection: ClientConnection, ack: HelloAck): void {
     if (connection === this.dialing) this.promote(connection);
     if (connection === this.bulk) {
-      this.isReplacingBulk = false;
+      this.retiredBulk = undefined;
       connection.startAging();
       this.listener.onBulkSettled();
     }
@@ -331,8 +337,10 @@ export class ConnectionManager implements ConnectionOwner {
       this.retireIfUnusable();
       // Another process has answered at the address, so the calls on a silent connection need not wait any longer.
       if (reason.code === CLOSE_CODES.OTHER_CLUSTER) this.suspect?.decideSoon();
-      if (this.current !== undefined) this.schedule(() => this.dial());
-      else if (this.suspect?.hasReceived === true) this.restore(this.suspect);
+      if (this.current !== undefined) {
+        this.schedule(() => this.dial());
+        this.listener.onUsable(false);
+      } else if (this.suspect?.hasReceived === true) this.restore(this.suspect);
       else this.unavailable(reason);
     } else if (connection === this.current) {
       this.onCurrentClosed(connection, reason);
@@ -417,6 +425,7 @@ export class ConnectionManager implements ConnectionOwner {
       return;
     }
     this.bulk = undefined;
+    this.retiredBulk = undefined;
     this.bulkFailure = undefined;
     if (bulk !== undefined) this.retire(bulk);
   }
@@ -464,7 +473,7 @@ export class ConnectionManager implements ConnectionOwner {
   /** The next call that needs a bulk connection opens one. */
   private retireBulk(bulk: ClientConnection): void {
     this.bulk = undefined;
-    this.isReplacingBulk = true;
+    this.retiredBulk = bulk;
     this.retire(bulk);
     // Calls may be waiting for its hello.
     if (bulk.ack === undefined) this.listener.onBulkSettled();

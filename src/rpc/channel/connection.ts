@@ -136,6 +136,18 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     return this.mayHaveExpired || this.connection?.standing === 'untrusted';
   }
 
+  /** How many more calls it should carry on their own streams. Those of replies do not count, because they stay below 1 GiB. */
+  get streamCallsLeft(): number {
+    if (this.protocol === 'tcp') return Number.POSITIVE_INFINITY;
+    return LIMITS.quicStreamsToReplace + LIMITS.quicStreamsSpare - this.streamCalls;
+  }
+
+  /** Whether it can carry a call on a spare stream, although it is retired. Without a call, it is already about to close. */
+  get hasSpareStream(): boolean {
+    const left = this.streamCallsLeft;
+    return left > 0 && left <= LIMITS.quicStreamsSpare && this.calls.size > 0 && !this.takesNoCalls;
+  }
+
   get remote(): SocketAddress | undefined {
     return this.connection?.remote;
   }
@@ -271,7 +283,8 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   /** Adds a call that has its own stream. Returns its id, or -1 when all ids are in use. */
   addCall(call: InFlightCall): number {
     const id = this.calls.add(call);
-    if (++this.streamCalls === this.options.connectionStreamsMax) this.owner.onWornOut(this);
+    const isAtLimit = ++this.streamCalls === this.options.connectionStreamsMax;
+    if (isAtLimit || this.streamCallsLeft === LIMITS.quicStreamsSpare) this.onWornOut();
     if (id >= 0 && call.deadlineMs !== Number.POSITIVE_INFINITY) {
       this.deadlines.fireBy(this.calls.earliestMs);
     }

@@ -238,7 +238,7 @@ export class StreamCalls {
       const rejection = admission.rejection(options, deadlineMs);
       if (rejection !== undefined) return reject(rejection);
       const current = connections.forNewCall();
-      if (current === undefined || !canCarry(current, method, gated)) {
+      if (current === undefined || !canCarry(current, method, gated) || connections.awaitsReplacement(current)) {
         return admission.waitOrFail(method, gated, deadlineMs, open, reject);
       }
       const carrier = isTransfer(options, current) ? connections.bulkConnection(current) : current;
