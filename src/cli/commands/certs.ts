@@ -252,7 +252,8 @@ const OWN_AUTHORITY_HELP = String.raw`
 In production, use your own certificate authority (CA). To create a CA with OpenSSL, run this once:
 
   mkdir -p authority certs
-  test -e authority/ca.key || openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
+  test -e authority/ca.key || openssl req -new -nodes \
+    -newkey ec -pkeyopt ec_paramgen_curve:P-256 -pkeyopt ec_param_enc:named_curve \
     -subj '/CN=Flotilla CA' -keyout authority/ca.key -out authority/ca.csr
   printf '%s\n' 'basicConstraints=critical,CA:TRUE' 'keyUsage=critical,keyCertSign' > authority/ca.ext
   openssl x509 -req -in authority/ca.csr -extfile authority/ca.ext -days 3650 \
@@ -263,7 +264,8 @@ Then issue a certificate for each node. The client "operator" administers the cl
 
   issue() {
     role=$1 id=$2
-    openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
+    openssl req -new -nodes \
+      -newkey ec -pkeyopt ec_paramgen_curve:P-256 -pkeyopt ec_param_enc:named_curve \
       -subj "/CN=$id" -keyout "certs/$id.key" -out "authority/$id.csr"
     printf '%s\n' "subjectAltName=URI:flotilla://$role/$id,DNS:$role.flotilla.internal" \
       'extendedKeyUsage=serverAuth,clientAuth' 'keyUsage=critical,digitalSignature' \
