@@ -68,7 +68,7 @@ const LIMIT_SECTIONS = [
   ['Key-value store', /^kv/],
   ['Raft', /^(?:wal|group|bootstrap|measured)/],
   ['Workers and permissions', /^(?:worker|tag|rule|right|sharedCertificate)/],
-  ['Connections', /^(?:initialDatagram|amplification|handshake|datagram|connection|reassembly)/],
+  ['Connections', /^(?:initialDatagram|amplification|handshake|datagram|connection|reassembly|quic|intermediates)/],
   ['Jobs', /^job/],
   ['Calls and messages', /^/],
 ];
@@ -78,6 +78,7 @@ const INTERNAL_LIMITS = [
   'backlogBytesMax',
   'lapsedWorkersBytesMax',
   'handshakeGraceMs',
+  'quicStreamsSpare',
   'streamBufferHighWaterBytes',
   'streamBufferLowWaterBytes',
   'walRecordBytes',
@@ -112,7 +113,6 @@ ${sections.reverse().join('\n\n')}
 | [Draining](../guide/deploying.md#draining-a-worker) | If the directors do not confirm within 3 s that a draining node has released its locks, the node lets them expire. |
 | Duration of a call or stream | It fails with \`CONNECTION_LOST\` when a certificate with which its connection began expires, even if that certificate has been renewed since. The connection's [age](networking.md#replacing-connections) is no limit. |
 | Size of a call or stream | Over QUIC, it fails with \`CONNECTION_LOST\` if it outlasts the packet limit of its connection's keys (about 300 GB in 1,350-byte packets). |
-| [Certificates](../guide/certificates.md) | 4 intermediates per chain. |
 | [etcd API](etcd.md) | See its page. |
 
 The remaining values in \`src/base/limits.ts\` are internal thresholds:

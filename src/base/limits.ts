@@ -79,8 +79,12 @@ export const LIMITS = {
   handshakeAllowanceBytes: 8 * KiB,
   /** Bytes beyond their allowances that the QUIC handshakes of a port share. Beyond this, the largest is closed. */
   handshakesSharedBytesMax: 1 * MiB,
-  /** Bytes that a peer may send during one QUIC handshake. The largest certificate chain that TLS accepts fits. */
+  /** Bytes that a peer may send during one QUIC handshake. */
   handshakeBytesMax: 128 * KiB,
+  /** Size in DER of a chain with which a node dials over QUIC. BoringSSL buffers 16 KiB for two session tickets, which contain it. */
+  quicChainBytesMax: 7_800,
+  /** Intermediates that a peer reads from a chain. It bounds the signature checks that a forged ticket can cause. */
+  intermediatesMax: 4,
   /** Default UDP payload size. It fits an Ethernet frame with tunnel headers. */
   datagramBytesWan: 1_350,
   /** UDP payload size on IPv4 loopback. */
@@ -100,14 +104,14 @@ export const LIMITS = {
   connectionBufferBytesMax: 128 * MiB,
   /** Streams over the lifetime of a connection, which is then closed: quiche 0.18 keeps state for each. */
   connectionStreamsMax: 1_048_576,
-  /** Bytes of incomplete frames per connection. Further calls get `OVERLOADED`. */
-  reassemblyBytesMax: 128 * MiB,
-  /** Length of an error message. Longer ones are truncated with `…`. */
-  errorMessageCharsMax: 1_024,
   /** Streams after which a QUIC connection is replaced. In quiche 0.18, a stream after the 4,096th can stall past 1 GiB. */
   quicStreamsToReplace: 3_000,
   /** Further streams that it carries until its replacement is ready. */
   quicStreamsSpare: 1_000,
+  /** Bytes of incomplete frames per connection. Further calls get `OVERLOADED`. */
+  reassemblyBytesMax: 128 * MiB,
+  /** Length of an error message. Longer ones are truncated with `…`. */
+  errorMessageCharsMax: 1_024,
   /** Number of direct and indirect causes of an exception that are described, or passed on from a pool. */
   errorCausesMax: 16,
   /** Size of an encoded error at which its `details` are replaced by `{ omitted }`. */

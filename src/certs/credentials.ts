@@ -5,6 +5,7 @@ import {
   ISSUER_SUBJECT_CHARS_MAX,
   type IssuerExpiry,
   issuerAdvice,
+  LIMITS,
   type NodeRole,
   serverNameOf,
 } from '../base/index.js';
@@ -67,17 +68,45 @@ export interface UsageProblems {
 }
 
 /** Nothing connects to a client, so its certificate need not be valid for a server. */
-export function usageProblems({ chain: [leaf], names }: ParsedCredentials, role: NodeRole): UsageProblems {
-  // In Node.js `keyUsage` is the list of extended key usages. Without one a certificate may be used for everything.
-  const lacks = (usage: keyof typeof EXTENDED_KEY_USAGES): string | undefined =>
-    leaf.keyUsage?.includes(EXTENDED_KEY_USAGES[usage]) === false
-      ? `${names.cert} lacks the extended key usage ${usage}, which a ${role} needs; issue it again`
-      : undefined;
+export function usageProblems(credentials: ParsedCredentials, role: NodeRole): UsageProblems {
+  const { names } = credentials;
+  const [leaf] = credentials.chain;
+  const problem = pathProblem(credentials, role);
+  if (problem !== undefined) return { asServer: problem, asClient: problem };
+  const lacks = (usage: ExtendedKeyUsage): string | undefined =>
+    allows(leaf, usage)
+      ? undefined
+      : `${names.cert} lacks the extended key usage ${usage}, which a ${role} needs; issue it again`;
   const unnamed =
     leaf.checkHost(serverNameOf(role)) === undefined
       ? `${names.cert} lacks the DNS name ${serverNameOf(role)}, which peers verify; issue it again with that name`
       : undefined;
   return { asServer: role === 'client' ? undefined : (lacks('serverAuth') ?? unnamed), asClient: lacks('clientAuth') };
+}
+
+/** The problems of a chain that a handshake with oneself does not find, or reports without their cause. */
+function pathProblem(credentials: ParsedCredentials, role: NodeRole): string | undefined {
+  const { chain, authorities, names } = credentials;
+  const path = pathOf(credentials);
+  const needed: ExtendedKeyUsage[] = role === 'client' ? ['clientAuth'] : ['clientAuth', 'serverAuth'];
+  for (const certificate of path) {
+    const name = certificate === chain[0] ? names.cert : `the issuer ${quoted(certificate.subject)} of ${names.cert}`;
+    if (certificate.raw.includes(PRIME_FIELD)) {
+      return `${name} has a key with explicit curve parameters; create a new one with \`-pkeyopt ec_param_enc:named_curve\``;
+    }
+    // BoringSSL ignores the extended key usage of a root.
+    const usage = needed.find((each) => allows(chain[0], each) && !allows(certificate, each) && !isRoot(certificate));
+    if (usage !== undefined)
+      return `${name} lacks the extended key usage ${usage}, which a ${role} needs; use another CA`;
+  }
+  const count = path.findLastIndex((certificate) => !isRoot(certificate) && !authorities.includes(certificate));
+  if (count <= LIMITS.intermediatesMax) return undefined;
+  return `${names.cert} has ${count} intermediates, but peers read ${LIMITS.intermediatesMax}; add the upper ones to ${names.ca} on all nodes`;
+}
+
+/** In Node.js `keyUsage` is the list of extended key usages. Without one a certificate may be used for everything. */
+function allows({ keyUsage }: X509Certificate, usage: ExtendedKeyUsage): boolean {
+  return keyUsage?.includes(EXTENDED_KEY_USAGES[usage]) !== false;
 }
 
 /**
@@ -112,18 +141,23 @@ export function chainProblem({ chain, authorities, names }: ParsedCredentials, w
   return follow(chain[0], distinct([...authorities, ...chain.slice(1)]));
 }
 
+/** Finds the CA whose expiry ends the trust in a certificate; on equal dates, the one nearest to the root. */
+export function issuerExpiryOf(credentials: ParsedCredentials): IssuerExpiry | undefined {
+  const rootFirst = pathOf(credentials).slice(1).reverse().map(describeIssuer);
+  return rootFirst.sort((a, b) => a.notAfterMs - b.notAfterMs)[0];
+}
+
 /**
- * Finds the CA whose expiry ends the trust in a certificate; on equal dates, the one nearest to the root. It follows the path
- * that the TLS libraries take: the first matching issuer, from the CA file if possible. BoringSSL tries no other when that expires.
+ * The certificate and its issuers, on the path that the TLS libraries take: the first matching issuer, from the CA file if
+ * possible. BoringSSL tries no other when that expires.
  */
-export function issuerExpiryOf({ chain, authorities }: ParsedCredentials): IssuerExpiry | undefined {
+function pathOf({ chain, authorities }: ParsedCredentials): X509Certificate[] {
   const path = [chain[0]];
   for (const certificate of path) {
     const [issuer] = issuersOf(certificate, [...authorities, ...chain]);
     if (issuer !== undefined && !isRoot(certificate) && !path.includes(issuer)) path.push(issuer);
   }
-  const rootFirst = path.slice(1).reverse().map(describeIssuer);
-  return rootFirst.sort((a, b) => a.notAfterMs - b.notAfterMs)[0];
+  return path;
 }
 
 function describeIssuer(issuer: X509Certificate): IssuerExpiry {
@@ -190,3 +224,6 @@ function quoted(name: string | undefined): string {
 const KEY_KINDS = ['prime256v1', 'secp384r1', 'secp521r1', 'ed25519', 'rsa'];
 /** RFC 5280, section 4.2.1.12. */
 const EXTENDED_KEY_USAGES = { serverAuth: '1.3.6.1.5.5.7.3.1', clientAuth: '1.3.6.1.5.5.7.3.2' } as const;
+type ExtendedKeyUsage = keyof typeof EXTENDED_KEY_USAGES;
+/** The object identifier with which explicit curve parameters begin, in DER (RFC 3279, section 2.3.5). */
+const PRIME_FIELD = Buffer.from('06072a8648ce3d0101', 'hex');

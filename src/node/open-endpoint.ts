@@ -3,6 +3,7 @@ import { loadWithRealTimers, openFilesMax } from '../system/index.js';
 import { FallbackEndpoint, probeTcp } from '../transport/fallback/index.js';
 import { EndpointCounters, isQuicByte } from '../transport/index.js';
 import {
+  ChainTooLarge,
   createQuicEndpoint,
   DatagramSocket,
   ForeignDatagrams,
@@ -80,7 +81,8 @@ async function openQuic(options: OpenEndpointOptions): Promise<QuicEndpoint | st
   try {
     return await createQuicEndpoint(options);
   } catch (error) {
-    if (protocol === 'auto' && engine === 'auto' && hasCode(error, 'NATIVE_UNAVAILABLE')) return messageOf(error);
+    const hasNoEngine = engine === 'auto' && hasCode(error, 'NATIVE_UNAVAILABLE');
+    if (protocol === 'auto' && (hasNoEngine || error instanceof ChainTooLarge)) return messageOf(error);
     throw error;
   }
 }

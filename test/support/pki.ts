@@ -1,6 +1,6 @@
 /** Certificates like those from users' own CAs: with intermediates, other key types and other extensions. */
 import 'reflect-metadata';
-import { createPublicKey, generateKeyPairSync, type KeyObject, webcrypto } from 'node:crypto';
+import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject, webcrypto } from 'node:crypto';
 import * as x509 from '@peculiar/x509';
 import type { NodeRole } from '../../src/base/index.js';
 
@@ -79,7 +79,9 @@ async function sign(
   extensions: x509.Extension[],
   notAfter = new Date(Date.now() + 90 * DAY_MS),
 ): Promise<string> {
-  const pkcs8 = by.key.export({ type: 'pkcs8', format: 'der' });
+  // The way through a JWK names the curve, which Web Crypto requires.
+  const named = createPrivateKey({ key: by.key.export({ format: 'jwk' }), format: 'jwk' });
+  const pkcs8 = named.export({ type: 'pkcs8', format: 'der' });
   const scheme = by.key.asymmetricKeyType === 'rsa' ? 'RSASSA-PKCS1-v1_5' : 'ECDSA';
   const algorithm = { name: scheme, namedCurve: 'P-256', hash: 'SHA-256' };
   const certificate = await x509.X509CertificateGenerator.create({
@@ -97,6 +99,12 @@ async function sign(
 
 function publicKeyOf(key: KeyObject): x509.PublicKey {
   return new x509.PublicKey(createPublicKey(key).export({ type: 'spki', format: 'der' }));
+}
+
+/** A P-256 key that spells out its curve instead of naming it, as LibreSSL's do by default. */
+export function explicitKey(): KeyObject {
+  const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256', paramEncoding: 'explicit' });
+  return privateKey;
 }
 
 function newKey(): KeyObject {

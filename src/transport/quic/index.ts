@@ -8,5 +8,5 @@ export type { TransportOptions } from './options.js';
 export { PeerCosts } from './peer-costs.js';
 export { DatagramSocket } from './socket/datagram-socket.js';
 export { ForeignDatagrams } from './socket/foreign-datagrams.js';
-export { TlsContext } from './tls-context.js';
+export { ChainTooLarge, TlsContext } from './tls-context.js';
 export { userCacheDirectory, whyUntrusted } from './user-cache.js';

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
-import { duplexPair } from 'node:stream';
 import { FlotillaError, messageOf, serverNameOf } from '../../base/index.js';
-import { loadWithRealTimers, realDateMs } from '../../system/index.js';
+import { realDateMs } from '../../system/index.js';
 import type { TlsMaterial } from '../tls/key-material.js';
+import { causeByOpenSsl } from '../tls/openssl-cause.js';
 import { closeReasonOf } from './connection/close-reason.js';
 import type { NativeConfig, NativeConnection } from './native.js';
 
@@ -48,34 +48,6 @@ function pass(from: NativeConnection, to: NativeConnection): number {
     count += 1;
   }
   return count;
-}
-
-/**
- * BoringSSL reports only a TLS alert, which covers many causes. Node.js's OpenSSL names the cause, if it also rejects
- * the material.
- */
-async function causeByOpenSsl({ ca, cert, key, identity }: TlsMaterial): Promise<string | undefined> {
-  const { connect, TLSSocket, createSecureContext } = loadWithRealTimers<typeof import('node:tls')>('node:tls');
-  const [near, far] = duplexPair();
-  try {
-    new TLSSocket(far as never, { isServer: true, secureContext: createSecureContext({ cert, key }) }).on(
-      'error',
-      () => {},
-    );
-    return await new Promise((resolve) => {
-      const client = connect({ socket: near, ca, checkServerIdentity: () => undefined }, () => resolve(undefined));
-      far.on('close', () => resolve(undefined));
-      // A client's certificate need not be valid for a server.
-      client.on('error', ({ code, message }) =>
-        resolve(code === 'INVALID_PURPOSE' && identity.role === 'client' ? undefined : message),
-      );
-    });
-  } catch (error) {
-    return messageOf(error);
-  } finally {
-    near.destroy();
-    far.destroy();
-  }
 }
 
 const DATAGRAM_BYTES = 1_200;

@@ -11,8 +11,6 @@ export class TlsContext extends EndpointCredentials {
   private readonly options: TransportOptions;
   /** One per packet size and algorithm, for clients and servers alike. A connection keeps the one it started with. */
   private configs = new Map<string, NativeConfig>();
-  /** Whether the current material has passed a self-test handshake as both client and server. */
-  private isVerified = false;
 
   private constructor(
     engine: Engine,
@@ -65,9 +63,11 @@ export class TlsContext extends EndpointCredentials {
 
   /** Tests the material with a handshake, then uses it for new connections. @throws FlotillaError `CERT_INVALID` */
   protected async adopt(material: TlsMaterial): Promise<void> {
+    const sizeBytes = Buffer.byteLength(material.cert.replaceAll(/-----.*?-----|\s/g, ''), 'base64');
+    const mayDial = material.usage.asClient === undefined;
+    if (mayDial && sizeBytes > LIMITS.quicChainBytesMax) throw new ChainTooLarge(material.names.cert, sizeBytes);
     const packetBytes = datagramBytesFor('127.0.0.1', this.options.datagramBytesMax);
     const config = this.build(material, packetBytes, 'cubic');
-    this.warnIfLarge(material);
     await this.selfTest(material, config, packetBytes);
     // The ticket key may have changed in the meantime.
     config.setTicketKey(this.effectiveTicketKey(material));
@@ -75,36 +75,13 @@ export class TlsContext extends EndpointCredentials {
     this.use(material);
   }
 
-  /** A handshake that fails for this reason only times out, or reports a protocol violation. */
-  private warnIfLarge({ cert, names }: TlsMaterial): void {
-    const sizeBytes = Buffer.byteLength(cert.replaceAll(/-----.*?-----|\s/g, ''), 'base64');
-    if (this.engine.name !== 'matrixai' || sizeBytes <= RELIABLE_CHAIN_BYTES_MAX) return;
-    const remedy = `use one below ${RELIABLE_CHAIN_BYTES_MAX} bytes, or set transport.protocol to 'tcp' on all nodes`;
-    this.logger.warn(
-      { certificate: names.cert, sizeBytes, remedy },
-      'QUIC handshakes can fail with so large a certificate',
-    );
-  }
-
   /** Warns if the certificate works only with some peers or in one direction. @throws FlotillaError `CERT_INVALID` */
   private async selfTest(material: TlsMaterial, config: NativeConfig, packetBytes: number): Promise<void> {
-    const withoutVerification = (): NativeConfig => this.build(material, packetBytes, 'cubic', false);
-    let cause = material.trustProblem ?? material.usage.asServer ?? material.usage.asClient;
-    if (cause === undefined && material.identity.role === 'client') {
-      // Skip this when a client starts: it is about to do a real handshake, and may be a short-lived command.
-      if (material !== this.material) await verifyByHandshake(material, withoutVerification(), config);
-    } else if (cause === undefined) {
-      try {
-        await verifyByHandshake(material, config, config);
-      } catch (error) {
-        if (this.isVerified) throw error;
-        // A CA may be restricted to servers, which suffices for a node without outbound connections.
-        await verifyByHandshake(material, config, withoutVerification());
-        cause = `${material.names.cert} is accepted only for a server; check that its authorities allow clientAuth`;
-      }
-    }
-    this.isVerified = cause === undefined;
-    if (cause !== undefined) this.logger.warn({ cause }, 'peers may reject the certificate of this node');
+    const cause = material.trustProblem ?? material.usage.asServer ?? material.usage.asClient;
+    // A client's certificate need not be valid for a server.
+    const client = material.identity.role === 'client' ? this.build(material, packetBytes, 'cubic', false) : config;
+    if (cause === undefined) await verifyByHandshake(material, client, config);
+    else this.logger.warn({ cause }, 'peers may reject the certificate of this node');
   }
 
   private build(
@@ -141,6 +118,14 @@ export class TlsContext extends EndpointCredentials {
   }
 }
 
+/** The certificate works only over TCP. */
+export class ChainTooLarge extends FlotillaError {
+  constructor(name: string, sizeBytes: number) {
+    const problem = `${name} has ${sizeBytes} bytes with its intermediates, but QUIC allows ${LIMITS.quicChainBytesMax}`;
+    super('CERT_INVALID', `${problem}; only a node that starts with it and may use TCP can connect`);
+  }
+}
+
 /** The maximum datagram size for the path to `host`. Over IPv6 loopback, the interface MTU (65,536) limits it. */
 export function datagramBytesFor(host: string, option: 'auto' | number): number {
   if (option !== 'auto') return option;
@@ -163,8 +148,6 @@ const SIGNATURE_ALGORITHMS = [
   'rsa_pss_rsae_sha384',
   'rsa_pss_rsae_sha512',
 ].join(':');
-/** In DER form. With `@matrixai/quic`, handshakes succeed with a chain of 6.3 KB, and can time out with 7.5 KB. */
-const RELIABLE_CHAIN_BYTES_MAX = 6_000;
 const DATAGRAM_QUEUE_LENGTH = 64;
 /** The MTU of 65,536 minus the IPv6 (40) and UDP (8) headers. */
 const IPV6_LOOPBACK_BYTES = 65_488;

@@ -16,6 +16,7 @@ import type { ConnectTarget } from '../endpoint.js';
 import type { SessionStore } from '../session-store.js';
 import { EndpointCredentials } from '../tls/credentials.js';
 import { loadTlsMaterial, type TlsMaterial, type TlsOptions } from '../tls/key-material.js';
+import { causeByOpenSsl } from '../tls/openssl-cause.js';
 import { SessionCache, sessionKey } from '../tls/session-cache.js';
 import { ALPN } from './wire.js';
 
@@ -28,8 +29,6 @@ export class TcpTls extends EndpointCredentials {
   private readonly sessions: SessionCache;
   private readonly wallMs: () => number;
   private context: tls.SecureContext | undefined;
-  /** Whether the current material has passed the self-test handshake. */
-  private isVerified = false;
 
   private constructor(source: TlsOptions, { clock, logger, sessions, ticketKey }: TlsParts, material: TlsMaterial) {
     super(source, clock, logger, material, ticketKey);
@@ -122,22 +121,13 @@ export class TcpTls extends EndpointCredentials {
   /** Warns if the certificate works only with some peers or in one direction. @throws FlotillaError `CERT_INVALID` */
   private async selfTest(material: TlsMaterial, context: tls.SecureContext): Promise<void> {
     const { trustProblem, usage, identity, names } = material;
-    let cause = trustProblem ?? usage.asServer ?? usage.asClient;
+    const cause = trustProblem ?? usage.asServer ?? usage.asClient;
+    if (cause !== undefined) return this.logger.warn({ cause }, 'peers may reject the certificate of this node');
     // OpenSSL uses the system clock, but the material was validated against the endpoint's clock, which may differ.
-    const isCurrent = realDateMs() <= identity.notAfterMs;
-    // Skip this when a client starts: it is about to do a real handshake, and may be a short-lived command.
-    if (cause === undefined && isCurrent && (identity.role !== 'client' || material !== this.material)) {
-      const { asServer, asClient } = await selfHandshake(material, context);
-      const failure = identity.role === 'client' ? asClient : (asServer ?? (this.isVerified ? asClient : undefined));
-      if (failure !== undefined) {
-        const message = `${names.cert} fails a TLS handshake with the authorities of ${names.ca}: ${failure}`;
-        throw new FlotillaError('CERT_INVALID', message);
-      }
-      if (asClient !== undefined)
-        cause = `${names.cert} is accepted only for a server; check that its authorities allow clientAuth`;
-    }
-    this.isVerified = cause === undefined;
-    if (cause !== undefined) this.logger.warn({ cause }, 'peers may reject the certificate of this node');
+    const failure = realDateMs() <= identity.notAfterMs ? await selfHandshake(material, context) : undefined;
+    if (failure === undefined) return;
+    const problem = `${names.cert} fails a TLS handshake with the authorities of ${names.ca}`;
+    throw new FlotillaError('CERT_INVALID', `${problem}: ${(await causeByOpenSsl(material)) ?? failure}`);
   }
 }
 
@@ -158,28 +148,26 @@ export function whyUnauthorized(error: unknown): string {
 
 /**
  * An in-memory handshake with the node as both client and server. It detects what only OpenSSL checks, such as name
- * constraints.
+ * constraints. Returns why it has failed, if it has.
  */
 function selfHandshake(
   { ca, cert, key, identity }: TlsMaterial,
   secureContext: tls.SecureContext,
-): Promise<HandshakeProblems> {
+): Promise<string | undefined> {
   const [near, far] = duplexPair();
-  return new Promise<HandshakeProblems>((resolve) => {
-    const fail = ({ message }: Error): void => resolve({ asServer: message, asClient: message });
-    const problem = (socket: tls.TLSSocket): string | undefined =>
-      socket.authorized ? undefined : whyUnauthorized(socket.authorizationError);
+  return new Promise<string | undefined>((resolve) => {
+    const fail = ({ message }: Error): void => resolve(message);
     const servername = serverNameOf(identity.role);
-    // An error carries OpenSSL's message, but `authorizationError` only a code. A client's certificate need not be
-    // valid for a server.
-    const client = tls
+    // A client's certificate need not be valid for a server.
+    tls
       .connect({ socket: near, secureContext, servername, rejectUnauthorized: identity.role !== 'client' })
       .on('error', fail);
     tls
       .createServer({ ca, cert, key, maxVersion: 'TLSv1.3', requestCert: true, rejectUnauthorized: false })
-      .on('secureConnection', (server) =>
-        resolve({ asServer: problem(client), asClient: problem(server.on('error', fail)) }),
-      )
+      .on('secureConnection', (server) => {
+        server.on('error', fail);
+        resolve(server.authorized ? undefined : whyUnauthorized(server.authorizationError));
+      })
       .on('tlsClientError', fail)
       .emit('connection', far);
   }).finally(() => {
@@ -187,8 +175,6 @@ function selfHandshake(
     far.destroy();
   });
 }
-
-type HandshakeProblems = Readonly<Record<'asServer' | 'asClient', string | undefined>>;
 
 /** Prefixed, because a store may also hold QUIC sessions. */
 function keyOf({ role, address }: ConnectTarget): string {

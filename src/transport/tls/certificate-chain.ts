@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import type { DetailedPeerCertificate } from 'node:tls';
+import { LIMITS } from '../../base/index.js';
 
 /**
  * The certificates that a peer has presented, which can be validated again for as long as its connection lasts. TLS libraries
@@ -14,7 +15,7 @@ export class PeerChain {
 
   /** @param chain the leaf, followed by the intermediates that the peer sent, in DER; the bytes are copied */
   constructor(chain: readonly Uint8Array[], purpose: CertificatePurpose) {
-    this.chain = chain.slice(0, 1 + INTERMEDIATES_MAX).map((der) => Uint8Array.from(der));
+    this.chain = chain.slice(0, 1 + LIMITS.intermediatesMax).map((der) => Uint8Array.from(der));
     this.purpose = purpose;
   }
 
@@ -110,5 +111,3 @@ function tryParseCertificate(der: Uint8Array): X509Certificate | undefined {
 const UNKNOWN_ISSUER = rejected('it was not issued by an authority that this node trusts');
 /** Object identifiers of the extended key usages (RFC 5280, section 4.2.1.12). */
 const PURPOSES = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' } as const;
-/** Real chains have one or two. The limit bounds the signature checks that a forged ticket can cause. */
-const INTERMEDIATES_MAX = 4;

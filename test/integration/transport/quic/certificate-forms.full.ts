@@ -8,7 +8,7 @@ import { Director, Worker } from '../../../../src/index.js';
 import type { TlsFiles } from '../../../../src/transport/index.js';
 import type { QuicEndpoint } from '../../../../src/transport/quic/index.js';
 import { temporaryDirectory } from '../../../support/certs.js';
-import { type Authority, authority, issue, type NodeTemplate } from '../../../support/pki.js';
+import { type Authority, authority, explicitKey, issue, type NodeTemplate } from '../../../support/pki.js';
 import { rejects } from '../../../support/rejects.js';
 import { describeTransports } from '../tcp/support.js';
 import { closeEndpoints, connect, echo, listenEcho } from './support.js';
@@ -100,9 +100,11 @@ describeTransports('certificates from CAs other than the development CA', (endpo
     await expectReachable(await serve(await contents()), { usages: ['clientAuth'], dnsName: 'laptop.example' });
   });
 
-  it('are also verified when a client renews them', async () => {
+  it('are also verified when a client starts or renews them', async () => {
     const own = { role: 'client', usages: ['clientAuth'], dnsName: 'laptop.example' } as const;
     const client = await endpoint('client', 'n1', { tls: { ...write(await contents(own)), reloadIntervalMs: 0 } });
+    const tls = write(await contents({ role: 'client', criticalOid: '1.2.3.4' }));
+    await rejects(endpoint('client', 'n1', { tls }), /n1\.crt .*critical extension/, 'CERT_INVALID');
     write(await contents({ ...own, criticalOid: '1.2.3.4' }));
     expect(await client.reloadTls()).to.equal(false);
     write(await contents(own));
@@ -136,6 +138,19 @@ describeTransports('certificates from CAs other than the development CA', (endpo
       },
       /n1\.crt fails a TLS handshake .*path length/,
     ],
+    'an intermediate for servers': [
+      async () => below(await authority('Servers', root, { usages: ['serverAuth'] })),
+      /issuer "CN=Servers" of .*n1\.crt lacks the extended key usage clientAuth/,
+    ],
+    'five intermediates': [
+      async () => {
+        const chain = [lower, upper];
+        for (const name of ['Third', 'Fourth', 'Fifth']) chain.unshift(await authority(name, chain[0]));
+        return await below(...(chain as [Authority, ...Authority[]]));
+      },
+      /n1\.crt has 5 intermediates, but peers read 4/,
+    ],
+    'explicit curve parameters': [() => contents({ key: explicitKey() }), /n1\.crt has a key with explicit curve/],
     'an unknown critical extension': [() => contents({ criticalOid: '1.2.3.4' }), /n1\.crt .*critical extension/],
     'no identity': [() => contents({ uri: 'spiffe://example.org/n1' }), /n1\.crt .*flotilla:\/\//],
     'an Ed448 key': [
@@ -181,10 +196,6 @@ describeTransports('certificates from CAs other than the development CA', (endpo
     ],
     'no serverAuth': [() => contents({ usages: ['clientAuth'] }), /n1\.crt lacks the extended key usage serverAuth/],
     'no clientAuth': [() => contents({ usages: ['serverAuth'] }), /n1\.crt lacks the extended key usage clientAuth/],
-    'an authority for servers': [
-      async () => below(await authority('Servers', root, { usages: ['serverAuth'] })),
-      /n1\.crt/,
-    ],
   };
   for (const [name, [make, cause]] of Object.entries(FLAWS)) {
     it(`cause a warning at startup and are rejected on renewal for ${name}`, async () => {

@@ -4,6 +4,7 @@ import { createMemorySessionStore, type TlsPem } from '../../../../src/transport
 import type { QuicConnection } from '../../../../src/transport/quic/connection/connection.js';
 import type { QuicEndpoint } from '../../../../src/transport/quic/index.js';
 import { parseLongHeader } from '../../../../src/transport/quic/socket/long-header.js';
+import { authority, issue } from '../../../support/pki.js';
 import { InitialForger, unreadableCrypto } from './forged-frames.js';
 import { RawClient, RawPeer, RawProxy } from './raw-peer.js';
 import {
@@ -122,10 +123,13 @@ describe('the data of an unfinished handshake', () => {
   });
 
   it('has space for certificates of 32 KB and 7 KB, on a lossy path', async () => {
-    const tls = await withNames('worker', 1_000);
-    // Without a Retry, the anti-amplification limit would block the server's certificate.
-    const server = await endpoint('worker', 'w1', { transport: { ...transport, retryAboveHalfOpen: 0 }, tls });
-    const client = await endpoint('client', 'c1', { transport, tls: await withNames('client', 210) });
+    const by = await authority('Servers');
+    const otherUris = Array.from({ length: 1_000 }, (_, i) => `https://host-${1_000 + i}.example.test`);
+    // Only a node that never dials may have so large a certificate. It far exceeds the anti-amplification limit.
+    const own = await issue({ role: 'worker', id: 'w1', by, otherUris, usages: ['serverAuth'] });
+    const server = await endpoint('worker', 'w1', { transport, tls: { ...own, ca: ca.certPem } });
+    const tls = { ...(await withNames('client', 210)), ca: by.pem };
+    const client = await endpoint('client', 'c1', { transport, tls });
     listenEcho(server);
     const proxy = closedLater(await RawProxy.open(server.address));
     let count = 0;
