@@ -1,6 +1,7 @@
 import { type Clock, LIMITS, type LoopBudget } from '../../../base/index.js';
 import type { ConnectionState } from '../../connection.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
+import { longPathsOf } from '../long-paths.js';
 import type { NativeConnection } from '../native.js';
 import { supportsFragments } from '../socket/connection-id.js';
 import { TransferSlice } from '../socket/datagram-socket.js';
@@ -228,7 +229,7 @@ export class DatagramSender {
     if (size === 0) return 'done';
     const datagrams = fragmenter.datagramsOf(size);
     if (datagrams > 1) {
-      packets.onSent();
+      packets.onSent(longPathsOf(this.context.clock).has(this.source.path.remote.host));
       this.context.counters.fragmentsSent += datagrams;
       this.context.counters.bytesSent += datagrams * HEADER_BYTES;
     }

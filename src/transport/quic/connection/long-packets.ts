@@ -47,11 +47,11 @@ export class LongPackets {
     return !isDue || this.chargeLosses(nowMs, this.lostBefore);
   }
 
-  /** A long packet was sent. */
-  onSent(): void {
+  /** A long packet was sent. On a long path, transfers are paced, so only few losses come from full buffers. */
+  onSent(isLongPath: boolean): void {
     this.lostBefore ??= this.lostPackets();
     this.uncounted += 1;
-    this.tokens += LOST_SHARE_MAX;
+    this.tokens += isLongPath ? LOST_SHARE_MAX.longPath : LOST_SHARE_MAX.shortPath;
   }
 
   /** Returns whether long packets may continue. */
@@ -77,7 +77,7 @@ export class LongPackets {
 const COUNT_MS = 5;
 const COUNT_PACKETS = 32;
 const COUNT_FEW_MS = 100;
-const LOST_SHARE_MAX = 0.07;
+const LOST_SHARE_MAX = { shortPath: 0.07, longPath: 0.01 };
 const TOKENS_INITIAL = 8;
 const TOKENS_MAX = 128;
 const PAUSE_MS_MIN = 250;

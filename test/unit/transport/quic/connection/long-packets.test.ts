@@ -3,7 +3,7 @@ import { LongPackets } from '../../../../../src/transport/quic/connection/long-p
 
 describe('LongPackets', () => {
   /** Sends ten packets in each millisecond in which it may. Returns the lengths of the pauses. */
-  function pausesOf(durationMs: number, lossAt: (nowMs: number) => number): number[] {
+  function pausesOf(durationMs: number, lossAt: (nowMs: number) => number, isLongPath = false): number[] {
     let lost = 0;
     const packets = new LongPackets(() => Math.floor(lost), -1);
     const pauses: number[] = [];
@@ -15,7 +15,7 @@ describe('LongPackets', () => {
       }
       if (pausedMs > 0) pauses.push(pausedMs);
       pausedMs = 0;
-      for (let i = 0; i < 10; i += 1) packets.onSent();
+      for (let i = 0; i < 10; i += 1) packets.onSent(isLongPath);
       lost += 10 * lossAt(nowMs);
     }
     return pauses;
@@ -23,6 +23,11 @@ describe('LongPackets', () => {
 
   it('continue despite the few losses that congestion control causes', () => {
     expect(pausesOf(10_000, () => 0.02)).to.deep.equal([]);
+  });
+
+  it('pause from 1 % loss on a long path', () => {
+    expect(pausesOf(10_000, () => 0.009, true)).to.deep.equal([]);
+    expect(pausesOf(1_200, () => 0.02, true)).to.deep.equal([250, 500]);
   });
 
   it('continue when a small socket buffer drops dozens at a time', () => {
@@ -43,7 +48,7 @@ describe('LongPackets', () => {
     const packets = new LongPackets(() => 0 * ++asked, -1);
     for (let nowMs = 0; nowMs < 2_000; nowMs += 10) {
       packets.areAllowed(nowMs, nowMs);
-      if (nowMs < 1_000) packets.onSent();
+      if (nowMs < 1_000) packets.onSent(false);
     }
     expect(asked).to.equal(11);
   });
