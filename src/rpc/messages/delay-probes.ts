@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/index.js';
-import { type Stream, TransferGate } from '../../transport/index.js';
+import { type Connection, type Stream, TransferGate } from '../../transport/index.js';
 import { beginFrame, endFrame, FRAME, writeEmptyFrame } from '../wire/frame.js';
 import { DELAY_FEATURE } from '../wire/hello.js';
 import type { ControlLane } from './flow/flow-control.js';
@@ -15,9 +15,9 @@ export class DelayProbes {
   /** The receivers of the outstanding pongs, which arrive in order. */
   private readonly awaiting: ((peerMs: number, receivedBytes: number) => void)[] = [];
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, connection?: Pick<Connection, 'heardMs'>) {
     this.clock = clock;
-    this.gate = new TransferGate(clock);
+    this.gate = new TransferGate(clock, connection);
     this.originMs = clock.nowMs();
   }
 

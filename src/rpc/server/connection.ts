@@ -71,7 +71,7 @@ export class ServerConnection implements ConnectionHandler, ServerLaneOwner {
     this.connection = connection;
     this.onEnd = onClosed;
     this.heartbeats = new Heartbeats(server.clock, () => this.sendEmpty(FRAME.HEARTBEAT));
-    this.probes = new DelayProbes(server.clock);
+    this.probes = new DelayProbes(server.clock, connection);
     const helloTimeoutMs = processHealth(server.clock).scale(server.limits.helloTimeoutMs);
     this.helloTimer = setLivenessTimer(server.clock.forHandshakes?.() ?? server.clock, helloTimeoutMs, () =>
       connection.close(CLOSE_CODES.PROTOCOL_VIOLATION, 'timed out waiting for the hello'),

@@ -61,6 +61,11 @@ export class DelayController {
     return this.pacing.bytesPerMs(this.windowBytes);
   }
 
+  /** The part of the window that fills the path, as opposed to a queue or the stalls of a process. */
+  get pathBytes(): number {
+    return Math.min(this.windowBytes, this.rttMsMin * this.bytesPerMs);
+  }
+
   /** Begins a pause if one is due. Call it every few milliseconds. Only data that `isWaiting` has a reason to pause. */
   onTick(nowMs: number, wallMs: number, isWaiting: boolean): void {
     const { lastWallMs } = this;

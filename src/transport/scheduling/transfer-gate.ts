@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '../../base/index.js';
-import type { SendGate, Stream } from '../connection.js';
+import type { Connection, SendGate, Stream } from '../connection.js';
 import { DelayController, type DelaySample } from './delay-controller.js';
 
 /**
@@ -11,16 +11,19 @@ import { DelayController, type DelaySample } from './delay-controller.js';
 export class TransferGate implements SendGate {
   private readonly controller = new DelayController();
   private readonly clock: Clock;
+  private readonly connection: Pick<Connection, 'heardMs'>;
   /** `undefined` until the peer is known to answer probes. */
   private sendProbe: (() => void) | undefined;
   private isDisabled = false;
   /** Unanswered probes, oldest first. */
   private readonly probes: Pick<DelaySample, 'sentMs' | 'sentBytes' | 'flightBytes'>[] = [];
   private waiting = new Set<Stream>();
-  /** All bytes so far, those before the last probe, and those before the last answered one. */
+  /** All bytes so far, those before the last probe, and those before the last answered or overdue one. */
   private sentBytes = 0;
   private probedBytes = 0;
   private clearedBytes = 0;
+  /** The round trip of the last answered probe. */
+  private rttMs = Number.POSITIVE_INFINITY;
   /** The bytes before the present pause. */
   private unpausedBytes = 0;
   /** What the pacer allows now. */
@@ -33,8 +36,9 @@ export class TransferGate implements SendGate {
   /** Whether the last stream had more data than the transport could take. */
   private hasBacklog = false;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, connection: Pick<Connection, 'heardMs'> = { heardMs: 0 }) {
     this.clock = clock;
+    this.connection = connection;
   }
 
   /** The peer answers probes. Until then, only the initial window is sent. */
@@ -79,8 +83,9 @@ export class TransferGate implements SendGate {
   onAnswer(arrivedMs: number, receivedBytes: number): void {
     const probe = this.probes.shift();
     if (probe === undefined) return;
-    this.clearedBytes = probe.sentBytes;
-    this.controller.onSample({ arrivedMs, receivedBytes, rttMs: this.clock.nowMs() - probe.sentMs, ...probe });
+    this.clearedBytes = Math.max(this.clearedBytes, probe.sentBytes);
+    this.rttMs = this.clock.nowMs() - probe.sentMs;
+    this.controller.onSample({ arrivedMs, receivedBytes, rttMs: this.rttMs, ...probe });
     if (this.timerMs > TICK_MS) {
       this.timer?.cancel();
       this.timer = undefined;
@@ -103,6 +108,18 @@ export class TransferGate implements SendGate {
 
   private get isActive(): boolean {
     return this.waiting.size > 0 || this.unprobedBytes >= SMALL_BYTES || this.controller.isPaused;
+  }
+
+  /**
+   * A lost probe or answer delays all later ones by a round trip. For that long, overdue probes count as answered if
+   * other packets arrive, which shows that the peer has not stalled.
+   */
+  private clearOverdue(): void {
+    const endBytes = (this.probes[0]?.sentBytes ?? 0) + this.controller.pathBytes;
+    for (const { sentMs, sentBytes } of this.probes) {
+      if (this.connection.heardMs - sentMs < this.rttMs + TICK_MS || sentBytes > endBytes) return;
+      this.clearedBytes = Math.max(this.clearedBytes, sentBytes);
+    }
   }
 
   /** Credits the time that has passed, up to a burst of `burstMs` or of one stall. */
@@ -154,6 +171,7 @@ export class TransferGate implements SendGate {
     for (const stream of this.waiting) if (stream.out.length === 0) this.waiting.delete(stream);
     if (!this.isActive) return;
     if (!this.controller.isPaused) this.unpausedBytes = this.sentBytes;
+    this.clearOverdue();
     // A competing transfer may be limited only by loss, and without a pause it would not notice that it is alone.
     const isWaiting = this.waiting.size > 0 || (this.hasBacklog && this.controller.isCompeting);
     this.controller.onTick(nowMs, this.clock.wallMs(), isWaiting);
