@@ -36,6 +36,7 @@ import {
   standardLogger,
   systemBusyMs,
   systemClock,
+  systemHeap,
   systemLoopMeter,
   systemMemoryBytes,
   systemRandom,
@@ -127,7 +128,7 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
   const scheduling = schedulerSettings(settings);
   const { sessions, flushSessions } = openSessions(options.sessions, logger);
   const { bufferShare = 1 } = options;
-  const buffers = new BufferBudget(bufferShare * bufferBytesMax(settings, systemMemoryBytes()));
+  const buffers = new BufferBudget(bufferShare * bufferBytesMax(settings, systemMemoryBytes()), systemHeap());
   const common = {
     tls,
     sessions,

@@ -26,7 +26,7 @@ import {
   type RetryOptions,
   type ServerLimits,
 } from '../rpc/index.js';
-import { resolveHost, systemMemoryBytes } from '../system/index.js';
+import { resolveHost, systemHeap, systemMemoryBytes } from '../system/index.js';
 import {
   BufferBudget,
   type NodeEndpoint,
@@ -212,7 +212,7 @@ const CLASS_TIMEOUTS = new OptionReader('OPTION_INVALID', {
 });
 /** The environment variables for the protocol and the engine are left to the endpoints. */
 const SETTINGS = parseOptions({ transport: { protocol: 'auto', engine: 'auto' } });
-const BUFFERS = new BufferBudget(bufferBytesMax(SETTINGS, systemMemoryBytes()));
+const BUFFERS = new BufferBudget(bufferBytesMax(SETTINGS, systemMemoryBytes()), systemHeap());
 const SCHEDULING = schedulerSettings(SETTINGS);
 const CHANNEL = channelSettings(SETTINGS);
 const REPLIES = replyCompression(SETTINGS);

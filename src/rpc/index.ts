@@ -65,6 +65,7 @@ export {
   releaseCapture,
   restoreMessage,
 } from './messages/encoding.js';
+export { HeapClaim } from './messages/heap-claim.js';
 export { BackgroundCompressor, type CompressionPolicy, readPayload } from './messages/payload.js';
 export { isReopenable, reopenable } from './messages/reopenable.js';
 export { MessageSource } from './messages/source.js';
@@ -158,5 +159,5 @@ export { LANE_PAYLOAD_MAX } from './wire/frame.js';
 export { DIALECT } from './wire/marks.js';
 export { decodeMessage, encodeMessage, joinedMessage } from './wire/message.js';
 export { isBytes } from './wire/sendable.js';
-export { OBJECT_KEYS_MAX } from './wire/weights.js';
+export { lastDecoded, OBJECT_KEYS_MAX } from './wire/weights.js';
 export { unchecked, withRequest } from './with-request.js';

@@ -9,7 +9,7 @@ export { createThread } from './create-thread.js';
 export { deferringWith } from './deferring.js';
 export { listenOn } from './listen.js';
 export { systemBusyMs, systemLoopMeter } from './loop-meter.js';
-export { heapBytesMax, letHeapGrow, systemMemoryBytes } from './memory.js';
+export { heapBytesMax, letHeapGrow, systemHeap, systemMemoryBytes } from './memory.js';
 export { hasIpv6, resolveHost } from './network.js';
 export { openFilesMax } from './open-files.js';
 export { isOwnHost } from './own-host.js';

@@ -1,5 +1,6 @@
 import { totalmem } from 'node:os';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { resourceLimits } from 'node:worker_threads';
 import { cgroupMemoryBytes } from './cgroup.js';
 
 /** The memory available to the process, in bytes: the machine's, or a lower limit of its container, service or slice. */
@@ -13,6 +14,14 @@ export function systemMemoryBytes(): number {
 /** The JavaScript heap limit, at which the process runs out of memory. */
 export function heapBytesMax(): number {
   return getHeapStatistics().heap_size_limit;
+}
+
+/** The heap for objects that last. Its limit excludes V8's young generation, which takes up to 192 MiB however small the rest is. */
+export function systemHeap(): { readonly bytesMax: number; usedBytes(): number } {
+  const flags = [process.env.NODE_OPTIONS, ...process.execArgv].join(' ');
+  const oldMiB = /.*--max.old.space.size=([1-9]\d*)/.exec(flags)?.[1] ?? resourceLimits.maxOldGenerationSizeMb;
+  const bytesMax = oldMiB === undefined ? heapBytesMax() : Number(oldMiB) * 2 ** 20;
+  return { bytesMax, usedBytes: () => getHeapStatistics().used_heap_size };
 }
 
 /**

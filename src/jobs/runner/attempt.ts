@@ -19,6 +19,7 @@ import {
   type LocalCalls,
   type LocalReceiver,
   type LocalRequest,
+  lastDecoded,
   mayNameCaller,
   redirectTarget,
   unreadyReasonOf,
@@ -196,6 +197,7 @@ export class Attempt {
     return {
       method,
       input: fromBytes(input),
+      heapBytes: lastDecoded.heapBytes,
       peer: this.peer,
       certificateError: () =>
         this.withdrawal ?? this.denialOf(restartedBy, 'retried') ?? this.denialOf(submitter, 'submitted'),

@@ -34,6 +34,7 @@ import { readErrorBody } from '../wire/error-body.js';
 import { FRAME, readHeaders, STREAM_KIND, streamLengthMax, UNDECIDED_CLASS, writePreamble } from '../wire/frame.js';
 import { type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
 import { messageSize } from '../wire/packed-format.js';
+import { lastDecoded } from '../wire/weights.js';
 import { type InFlightCall, watchSignals } from './call.js';
 import type { ClientConnection } from './connection.js';
 import { stallTimer } from './stall-timer.js';
@@ -266,6 +267,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
             readPayload(flags, bytes, start, end, this.connection.options.messageBytesMax),
             messageBytes(flags, bytes, start, end),
             end - start,
+            lastDecoded.heapBytes,
           );
           return true;
         case FRAME.END:
@@ -305,6 +307,8 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
     if (!hasStreamResult(definition.kind)) return new MessageQueue(undefined, onAbandoned);
     const window = new ReceiveWindow(flow.windows, stream, this.id, (error) => queue.evict(error));
     const queue = new MessageQueue(window, onAbandoned);
+    queue.heap = flow.memory.claimHeap(queue);
+    queue.onLastRead = queue.heap?.release;
     queue.overdueError = () => {
       if (this.signal?.aborted === true) return abortError(this.signal, true);
       if (flow.clock.nowMs() < this.deadlineMs) return undefined;

@@ -2,7 +2,7 @@ import { isSparse, LIMITS, makeSparse, messageOf, RpcError } from '../../base/in
 import { FAULT_TEXT, undecodable } from '../wire/faults.js';
 import { MARK, mapOf } from '../wire/marks.js';
 import { OFFSET, SHAPE_SLOTS, Shape, TIMESTAMP_TYPE, TOKEN, UNDEFINED_TYPE } from '../wire/packed-format.js';
-import { collectionWeight, numberKeyWeight, objectWeight, WEIGHT } from '../wire/weights.js';
+import { collectionWeight, heapBytesOf, lastDecoded, numberKeyWeight, objectWeight, WEIGHT } from '../wire/weights.js';
 
 /**
  * Decodes the message in `bytes[start, end)`, for which `isPacked` holds, within the limits of `checkMessage`. No part of
@@ -38,6 +38,7 @@ class PackedDecoder {
   private savedBytesLeft = 0;
   /** A container adds 1 for each of its items, and an item adds the rest of its weight. */
   private weight = 1;
+  private longTextBytes = 0;
 
   /** The value is in `bytes[start, end)`. */
   constructor(bytes: Buffer, start: number, end: number, text: string, savedBytes: number) {
@@ -51,6 +52,7 @@ class PackedDecoder {
 
   decode(): unknown {
     const value = this.value(0);
+    lastDecoded.heapBytes = heapBytesOf(this.text.length + this.longTextBytes, this.weight);
     if (this.at < this.end || this.textAt < this.text.length) throw undecodable(FAULT_TEXT.trailing);
     if (this.savedBytesLeft !== 0) throw undecodable(WRONG_SIZE);
     return value;
@@ -218,6 +220,7 @@ class PackedDecoder {
 
   private longString(): string {
     const start = this.take(this.uint32());
+    this.longTextBytes += this.at - start;
     return this.bytes.toString(undefined, start, this.at);
   }
 

@@ -1,6 +1,7 @@
 import { type AbortSource, abortError, Denque, operationError, type RpcError } from '../../base/index.js';
 import type { ReceiveWindow } from './flow/receive-window.js';
 import { BACKLOG_BYTES, BACKLOG_MESSAGES } from './flow/receive-windows.js';
+import type { HeapClaim } from './heap-claim.js';
 
 /** The received messages of a stream, for a `for await` loop. Their sender gets credit as the loop reads them. */
 export class MessageQueue implements AsyncIterableIterator<unknown> {
@@ -12,12 +13,18 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
   signal: AbortSource | undefined;
   /** Called when the reader first asks for a message. */
   onFirstRead: (() => void) | undefined;
+  /** Called when the reader gets the end of the stream, or leaves it. */
+  onLastRead: (() => void) | undefined;
+  /** Counts a message until the next one is delivered, because a loop that waits for that one still refers to it. */
+  heap: HeapClaim | undefined;
   private readonly onAbandoned: () => void;
   private readonly onFreed: (bytes: number) => void;
   private readonly values = new Denque<unknown>();
   private readonly sizes = new Denque<number>();
+  /** The heap of the last message yielded, followed by that of each waiting one. */
+  private readonly heapSizes = new Denque<number>([0]);
   private waitingBytes = 0;
-  /** The size of the last message yielded. The consumer is assumed to hold it until it requests the next one. */
+  /** The size of the last message yielded. It takes buffer memory until the consumer requests the next one. */
   private lastBytes = 0;
   /** The total size of the messages that have had to wait, and what it was on the wire. */
   private queuedBytes = 0;
@@ -44,10 +51,12 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
     return this.waitingBytes;
   }
 
-  /** Adds a message that has `sizeBytes` after decompression, and had `wireBytes` before. */
-  push(value: unknown, sizeBytes: number, wireBytes = sizeBytes): void {
+  /** Adds a message that has `sizeBytes` after decompression, and had `wireBytes` before. @throws as {@link HeapClaim.resize} */
+  push(value: unknown, sizeBytes: number, wireBytes: number, heapBytes: number): void {
     if (this.ended) return;
     const waiter = this.waiter;
+    this.heap?.change(waiter === undefined ? heapBytes : heapBytes - (this.heapSizes.shift() ?? 0));
+    this.heapSizes.push(heapBytes);
     if (waiter !== undefined) {
       this.waiter = undefined;
       this.lastBytes = sizeBytes;
@@ -133,6 +142,7 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
       const value = this.values.shift();
       this.lastBytes = this.sizes.shift() ?? 0;
       this.waitingBytes -= this.lastBytes;
+      this.heap?.change(-(this.heapSizes.shift() ?? 0));
       this.window?.onDequeued(this.lastBytes);
       return Promise.resolve({ value, done: false });
     }
@@ -150,6 +160,7 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
     this.error = undefined;
     this.values.clear();
     this.sizes.clear();
+    this.onLastRead?.();
     this.window?.release();
     this.onFreed(this.waitingBytes + this.lastBytes);
     this.waitingBytes = 0;
@@ -166,6 +177,7 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
   }
 
   private settleEnd(resolve: (result: IteratorResult<unknown>) => void, reject: (error: unknown) => void): void {
+    this.onLastRead?.();
     const error = this.error;
     this.error = undefined;
     if (error === undefined) resolve({ value: undefined, done: true });

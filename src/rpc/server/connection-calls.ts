@@ -1,10 +1,11 @@
 import { DeadlineTimer, deniedIn, type PeerIdentity, RpcError, type Timer, unmappedAddress } from '../../base/index.js';
-import type { CloseReason, TrafficClass } from '../../transport/index.js';
+import { BufferBudget, type CloseReason, type TrafficClass } from '../../transport/index.js';
 import { CallingPeer, type CallPeer, forbidden } from '../access-policy.js';
 import { NO_KEY } from '../fairness-key.js';
 import type { MessageReceiver } from '../messages/encoding.js';
-import { MEMORY_WARNING } from '../messages/flow/connection-memory.js';
+import { BUFFER_SETTING, HEAP_SETTING, MEMORY_WARNING } from '../messages/flow/connection-memory.js';
 import type { FlowControl } from '../messages/flow/flow-control.js';
+import { COUNTED_BYTES, HeapClaim } from '../messages/heap-claim.js';
 import { type CompressionPolicy, messageBytes, readPayload } from '../messages/payload.js';
 import { movedError } from '../moved.js';
 import { overloaded } from '../overload/errors.js';
@@ -12,6 +13,7 @@ import { unreadyError } from '../unready.js';
 import { FRAME } from '../wire/frame.js';
 import { dialectOf, type Hello, isSameWorker, STREAMS_FEATURE } from '../wire/hello.js';
 import type { Dialect } from '../wire/marks.js';
+import { lastDecoded } from '../wire/weights.js';
 import { type CallOrigin, type CallServer, closeForViolation } from './call-server.js';
 import type { CallKind, PeerCalls } from './call-slots.js';
 import type { CallStopper, StoppableCall } from './call-stopper.js';
@@ -258,7 +260,22 @@ export class ConnectionCalls implements MessageReceiver {
     const sizeBytes = messageBytes(flags, bytes, start, end);
     if (sizeBytes <= bytesMax) this.hold(call, sizeBytes);
     call.request = call.served.requests?.copy(flags, bytes, start, end, sizeBytes);
-    return readPayload(flags, bytes, start, end, bytesMax);
+    const message = readPayload(flags, bytes, start, end, bytesMax);
+    // A stream of inputs has its claim already, and counts its messages as they are queued.
+    if (lastDecoded.heapBytes >= COUNTED_BYTES && call.heap === undefined)
+      this.heapOf(call)?.change(lastDecoded.heapBytes);
+    return message;
+  }
+
+  /** Counts the decoded messages of a call until {@link finish}, unless the cluster depends on it. */
+  heapOf(call: ServerCall): HeapClaim | undefined {
+    const { requestMemory: memory } = this.server;
+    if (!(memory instanceof BufferBudget) || (call.served.isInternal && this.hello.role === 'director'))
+      return undefined;
+    call.heap ??= new HeapClaim(memory, this.peerCalls.fingerprint, () =>
+      asRejection(this.rejectForMemory(HEAP_SETTING)),
+    );
+    return call.heap;
   }
 
   /**
@@ -268,7 +285,7 @@ export class ConnectionCalls implements MessageReceiver {
    * @throws RpcError `OVERLOADED` when the node has none left for this client
    */
   hold(call: ServerCall, bytes: number): void {
-    const { requestMemory: memory, identity, limits, counters } = this.server;
+    const { requestMemory: memory } = this.server;
     // Traffic between directors has separate limits, and the cluster depends on it.
     if (memory === undefined || this.hello.role === 'director') return;
     const heldBytes = call.messageBytes + bytes;
@@ -278,10 +295,7 @@ export class ConnectionCalls implements MessageReceiver {
       change > 0 &&
       (this.flow?.memory.hasFree(change) === false || !memory.take(this.peerCalls.fingerprint, change))
     ) {
-      counters.refusedOverload++;
-      const cause = `${identity.id} has no memory left for messages from this certificate`;
-      this.server.limitLog.warn(MEMORY_WARNING, this.peer, `${cause} (see network.bufferMemoryShare)`);
-      throw overloaded(cause, limits.retryAfterMs);
+      throw this.rejectForMemory(BUFFER_SETTING);
     }
     call.messageBytes = heldBytes;
     call.countedBytes += change;
@@ -291,6 +305,7 @@ export class ConnectionCalls implements MessageReceiver {
   finish(call: ServerCall): void {
     call.queueTimer?.close();
     if (call.messageBytes > 0) this.hold(call, -call.messageBytes);
+    call.heap?.release();
     this.stopCounting(call);
     call.capacity?.count(-1, this.peer.fingerprint, call.fairnessKey ?? NO_KEY);
     call.capacity = undefined;
@@ -398,6 +413,14 @@ export class ConnectionCalls implements MessageReceiver {
 
   // Private
 
+  private rejectForMemory(setting: string): RpcError {
+    const { identity, limits, counters, limitLog } = this.server;
+    counters.refusedOverload++;
+    const cause = `${identity.id} has no memory left for messages from this certificate`;
+    limitLog.warn(MEMORY_WARNING, this.peer, `${cause} (see ${setting})`);
+    return overloaded(cause, limits.retryAfterMs);
+  }
+
   private stopCounting(call: ServerCall): void {
     if (call.hasStream) this.streams[call.trafficClass] -= 1;
     if (call.hasSlot) this.countSlot(-1, call);
@@ -441,6 +464,4 @@ export class ConnectionCalls implements MessageReceiver {
 
 let lastConnectionId = 0;
 const ROUND_TRIP_VALID_MS = 1_000;
-/** Message memory is accounted in units of this size. */
-export const COUNTED_BYTES = 16 * 1024;
 const CALL_ID_IN_USE = 'a call has id 0, or the id of another in-flight call';

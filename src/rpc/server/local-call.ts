@@ -12,6 +12,8 @@ import type { ServerCall } from './server-call.js';
 /** Receives each reply, and fails the call if it throws. */
 export type LocalReceiver = (message: unknown, isOfStream: boolean) => void;
 
+export type LocalInput = { readonly input: unknown; readonly heapBytes: number };
+
 /** A unary or server-streaming call that `LocalCalls` has admitted. */
 export class LocalCall {
   /** Settles when the handler has ended. */
@@ -23,7 +25,7 @@ export class LocalCall {
   private readonly call: ServerCall;
   private isReleased = false;
 
-  constructor(calls: ConnectionCalls, call: ServerCall, job: JobCall, input: unknown, receive: LocalReceiver) {
+  constructor(calls: ConnectionCalls, call: ServerCall, job: JobCall, input: LocalInput, receive: LocalReceiver) {
     this.calls = calls;
     this.call = call;
     this.job = job;
@@ -65,7 +67,7 @@ export class LocalCall {
     this.calls.finish(this.call);
   }
 
-  private async run(input: unknown, receive: LocalReceiver): Promise<void> {
+  private async run(input: LocalInput, receive: LocalReceiver): Promise<void> {
     const { call } = this;
     const { server } = this.calls;
     try {
@@ -81,12 +83,13 @@ export class LocalCall {
     }
   }
 
-  private async execute(input: unknown, receive: LocalReceiver): Promise<void> {
+  private async execute({ input, heapBytes }: LocalInput, receive: LocalReceiver): Promise<void> {
     const { call } = this;
     const { definition } = call.served;
     if (definition.kind !== 'unary' && definition.kind !== 'serverStream') {
       throw RpcError.of('INPUT_INVALID', `${call.method} takes a stream of messages`);
     }
+    this.calls.heapOf(call)?.change(heapBytes);
     const checked = await checkInput(call, this.calls.server.failureLog, definition.input, input);
     if (call.done) throw call.abortReason;
     throwIfRevoked(call.context);

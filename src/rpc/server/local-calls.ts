@@ -9,7 +9,7 @@ import type { CallOrigin, CallServer } from './call-server.js';
 import { ConnectionCalls } from './connection-calls.js';
 import { handlerError } from './handler-error.js';
 import { JobCall } from './job-call.js';
-import { LocalCall, type LocalReceiver } from './local-call.js';
+import { LocalCall, type LocalInput, type LocalReceiver } from './local-call.js';
 import { checkInput } from './schemas.js';
 
 /**
@@ -89,7 +89,7 @@ export class LocalCalls {
     call.peer = request.peer;
     this.calls.takeSlot(call);
     const job = new JobCall(request, call, () => this.accessError(request));
-    return new LocalCall(this.calls, call, job, request.input, receive);
+    return new LocalCall(this.calls, call, job, request, receive);
   }
 
   /**
@@ -124,9 +124,8 @@ export class LocalCalls {
   }
 }
 
-export interface LocalRequest extends Pick<JobCall, 'isChild' | 'batchSizeMax' | 'onRead'> {
+export interface LocalRequest extends Pick<JobCall, 'isChild' | 'batchSizeMax' | 'onRead'>, LocalInput {
   readonly method: string;
-  readonly input: unknown;
   readonly peer: CallPeer;
   /** Returns an error while a certificate in whose name the call is made is on the deny list, or once the call is withdrawn. */
   readonly certificateError?: () => RpcError | undefined;

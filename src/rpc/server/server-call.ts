@@ -3,6 +3,7 @@ import { type RpcError, type SocketAddress, unmappedAddress } from '../../base/i
 import type { TrafficClass } from '../../transport/index.js';
 import type { CallPeer } from '../access-policy.js';
 import { setReplyHeader } from '../headers.js';
+import type { HeapClaim } from '../messages/heap-claim.js';
 import type { CallContext, Headers } from '../service.js';
 import { type CallState, callOf, createContext } from './call-context.js';
 import type { CallOrigin, CallServer } from './call-server.js';
@@ -51,6 +52,7 @@ export class ServerCall implements CallState {
    */
   messageBytes = 0;
   countedBytes = 0;
+  heap: HeapClaim | undefined = undefined;
   /** Whether the metrics have counted its start. */
   hasStarted = false;
   /** Whether its input has passed its schema, and gone to the interceptors and the handler. */

@@ -21,6 +21,7 @@ import { beginFrame, endFrame, FRAME, streamLengthMax, UNDECIDED_CLASS, writeEmp
 import { type FrameFault, type FrameSink, RpcFrameReader } from '../wire/frame-reader.js';
 import { readCallHead } from '../wire/head-reader.js';
 import { ACCEPT_FEATURE, HEARTBEAT_FEATURE } from '../wire/hello.js';
+import { lastDecoded } from '../wire/weights.js';
 import { admit } from './admission.js';
 import { throwIfRevoked } from './call-context.js';
 import type { StoppableCall } from './call-stopper.js';
@@ -286,9 +287,11 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       this.inputs === undefined
         ? this.calls.readMessage(call, flags, bytes, start, end)
         : this.inputs.decode(flags, bytes, start, end);
+    const { heapBytes } = lastDecoded;
     if (this.positions !== undefined)
       this.positions.input = readPayload(flags, bytes, start, end, this.calls.server.limits.messageBytesMax);
     if (!this.started) {
+      this.inputs?.queue.heap?.change(heapBytes);
       this.inputs?.window.require(0);
       this.inputs?.window.onRead(sizeBytes);
       this.onRequest(call, message);
@@ -297,7 +300,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     if (this.inputs === undefined) throw RpcError.of('KIND_MISMATCH', `${call.method} takes one message`);
     const checked = this.validate(call, definition.input, message, ++this.receivedMessages);
     if (isPromise(checked)) this.rejectPromise(call, checked);
-    else this.inputs.queue.push(checked, sizeBytes, end - start);
+    else this.inputs.queue.push(checked, sizeBytes, end - start, heapBytes);
   }
 
   /**

@@ -3,9 +3,10 @@ import type { Stream } from '../../transport/index.js';
 import type { FlowControl } from '../messages/flow/flow-control.js';
 import { ReceiveWindow } from '../messages/flow/receive-window.js';
 import { stalestOf } from '../messages/flow/receive-windows.js';
+import { COUNTED_BYTES } from '../messages/heap-claim.js';
 import { messageBytes, readPayload } from '../messages/payload.js';
 import { MessageQueue } from '../messages/queue.js';
-import { COUNTED_BYTES, type ConnectionCalls } from './connection-calls.js';
+import type { ConnectionCalls } from './connection-calls.js';
 import type { ServerCall } from './server-call.js';
 
 /**
@@ -45,6 +46,7 @@ export class StreamInput {
       () => stream.stop(CLOSE_CODES.CANCELLED),
       (bytes) => this.free(bytes),
     );
+    this.queue.heap = calls.heapOf(call);
     calls.peerCalls.inputs.add(this);
   }
 

@@ -49,6 +49,7 @@ export const findings = {
   /** The offsets of the maps with sparse integer keys. */
   sparseMaps: [] as number[],
   weight: 0,
+  textBytes: 0,
   /** What numeric keys add to the weight for a receiver that does not check them. */
   numbersWeight: 0,
   /** The size of the largest collection with numeric keys. */
@@ -61,9 +62,7 @@ export function checkMessage(bytes: Uint8Array, start: number, end: number, toEn
   let at = start;
   let depth = 0;
   let budget = LIMITS.messageElementsMax;
-  if (findings.sparseMaps.length > 0) findings.sparseMaps = [];
-  findings.numbersWeight = 0;
-  findings.numberEntries = 0;
+  resetFindings();
   remaining[0] = 1;
   containers[0] = IN_ARRAY;
   /** What the next array becomes. */
@@ -115,6 +114,7 @@ export function checkMessage(bytes: Uint8Array, start: number, end: number, toEn
       at += width;
       if (shape === BYTES) {
         if (mayBeKey[token] === 0) budget -= WEIGHT.BINARY;
+        else findings.textBytes += size;
         at += size;
       } else if (size === 0) {
         budget -= shape === MAP || next !== IN_ARRAY ? WEIGHT.OBJECT : 0;
@@ -140,6 +140,13 @@ export function checkMessage(bytes: Uint8Array, start: number, end: number, toEn
     }
     if (at > end) return 'truncated';
   }
+}
+
+function resetFindings(): void {
+  if (findings.sparseMaps.length > 0) findings.sparseMaps = [];
+  findings.textBytes = 0;
+  findings.numbersWeight = 0;
+  findings.numberEntries = 0;
 }
 
 function weighNumberKey(entryCount: number): number {

@@ -39,3 +39,11 @@ export const OBJECT_KEYS_MAX = LIMITS.messageElementsMax / (2 + LARGE_OBJECT_KEY
 
 /** In MessagePack without marks. An empty binary has two bytes, and so has the shortest pair of a large map. */
 export const WEIGHT_PER_BYTE_MAX = Math.max(1 + WEIGHT.BINARY, 2 + LARGE_OBJECT_KEY_WEIGHT) / 2;
+
+/** What the message that was decoded last takes on the heap, roughly. Read it before any other code can decode one. */
+export const lastDecoded = { heapBytes: 0 };
+
+/** A string takes up to 2 bytes per byte, and an empty object 64 bytes for its weight of 3. Binary data is outside the heap. */
+export function heapBytesOf(textBytes: number, weight: number): number {
+  return 2 * textBytes + 24 * weight;
+}

@@ -1,5 +1,6 @@
 import { LIMITS, type LimitLog, type NodeRole, RpcError } from '../../../base/index.js';
 import type { BufferAccount, Connection } from '../../../transport/index.js';
+import { HeapClaim } from '../heap-claim.js';
 
 /**
  * Tells the calls of a connection whether a message fits into the node's buffer memory. They ask first, because the transport
@@ -28,6 +29,11 @@ export class ConnectionMemory {
   /** The node's buffer memory; `Infinity` if the transport does not limit it. */
   get bytesMax(): number {
     return this.connection.buffers?.budget.bytesMax ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** The memory by which receive windows are sized. Unread messages are decoded, so it follows the heap too. */
+  get windowedBytesMax(): number {
+    return Math.min(this.bytesMax, (this.connection.buffers?.budget.heap.bytesMax ?? Number.POSITIVE_INFINITY) / 4);
   }
 
   /** The unread messages of all connections that compete with this one. */
@@ -119,13 +125,22 @@ export class ConnectionMemory {
     return quota?.take(user, bytes) === false ? undefined : () => quota?.give(user, bytes);
   }
 
+  /** Counts the replies of a stream until the claim is released, or the program drops `replies`. */
+  claimHeap(replies: object): HeapClaim | undefined {
+    const budget = this.account?.budget;
+    const rejection = () => this.reject('decoded replies', { maybeExecuted: true }, HEAP_SETTING);
+    const claim = budget && new HeapClaim(budget, this.fingerprint, rejection);
+    if (claim !== undefined) dropped.register(replies, claim.release);
+    return claim;
+  }
+
   warnOfWait(): void {
     this.limitLog.warn('messages wait for buffer memory', this.connection.peer, this.describe('unsent messages'));
   }
 
   /** Logs that a call fails for lack of memory, and returns its error. @param what a plural, such as `unsent replies` */
-  reject(what: string, options: { maybeExecuted?: boolean; retryAfterMs?: number } = {}): RpcError {
-    const cause = this.describe(what);
+  reject(what: string, options: { maybeExecuted?: boolean; retryAfterMs?: number } = {}, setting?: string): RpcError {
+    const cause = this.describe(what, setting);
     this.limitLog.warn(MEMORY_WARNING, this.connection.peer, cause);
     return RpcError.of('OVERLOADED', cause, options);
   }
@@ -148,12 +163,16 @@ export class ConnectionMemory {
     return this.knownInputUser;
   }
 
-  private describe(what: string): string {
-    return `the ${this.ownRole} has no memory left for ${what} (see network.bufferMemoryShare)`;
+  private describe(what: string, setting = BUFFER_SETTING): string {
+    return `the ${this.ownRole} has no memory left for ${what} (see ${setting})`;
   }
 }
 
 export const MEMORY_WARNING = 'a call was rejected for lack of buffer memory';
+export const BUFFER_SETTING = 'network.bufferMemoryShare';
+export const HEAP_SETTING = '--max-old-space-size';
+/** Releases the memory of streams that a program has dropped without reading them to their end. */
+export const dropped = new FinalizationRegistry<() => void>((release) => release());
 
 /** Messages up to this size never ask for room, so feeds and small calls continue at the limit. */
 export const SMALL_MESSAGE_BYTES = 4 * 1024;

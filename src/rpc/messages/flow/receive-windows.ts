@@ -1,7 +1,7 @@
 import { type Clock, LIMITS, type RpcError } from '../../../base/index.js';
 import type { Connection } from '../../../transport/index.js';
 import { FRAME } from '../../wire/frame.js';
-import type { ConnectionMemory } from './connection-memory.js';
+import { type ConnectionMemory, dropped } from './connection-memory.js';
 
 /**
  * Sizes the receive windows of the streams of one connection. While few messages are unread, each stream has a wide window, so
@@ -44,7 +44,7 @@ export class ReceiveWindows {
 
   /** The most credit that a stream may get in advance. It falls to 0 as the node's unread messages grow. */
   get advanceBytesMax(): number {
-    const { bytesMax, nodeUnreadBytes } = this.memory;
+    const { windowedBytesMax: bytesMax, nodeUnreadBytes } = this.memory;
     return Math.max(0, Math.min(this.wideBytes - this.windowBytes, (bytesMax * SCARCE_SHARE - nodeUnreadBytes) / 4));
   }
 
@@ -115,7 +115,7 @@ export class ReceiveWindows {
 
   /** The window that the unread messages allow if all limits are multiplied by `scale`. */
   private windowAt(scale: number): number {
-    const { bytesMax, nodeUnreadBytes } = this.memory;
+    const { windowedBytesMax: bytesMax, nodeUnreadBytes } = this.memory;
     // Uploads then stay with their clients until their handlers begin to read. A client's reader begins with its call.
     if (nodeUnreadBytes > scale * bytesMax * SCARCE_SHARE && !this.isOfClient) return 0;
     const isNarrow =
@@ -163,4 +163,3 @@ const NODE_WIDE_BYTES_MAX = 64 * 2 ** 20;
 const WIDE_SHARE = 1 / 8;
 const SCARCE_SHARE = 1 / 4;
 const LOOP_DELAY_MS = 5;
-const dropped = new FinalizationRegistry<() => void>((release) => release());

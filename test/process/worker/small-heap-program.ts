@@ -1,0 +1,34 @@
+/** A worker that keeps its inputs until `proceed` is called. Its parent sends it its options. */
+import { once } from 'node:events';
+import { deferred } from '../../../src/base/index.js';
+import { bidiStream, defineService, implement, silentLogger, unary, Worker } from '../../../src/index.js';
+
+export type Sized = { readonly length: number };
+
+export const Holder = defineService('holder', {
+  keep: unary<Sized, number>(),
+  measure: bidiStream<Sized, number>(),
+  /** The number of `keep` handlers that have started. */
+  kept: unary<void, number>(),
+  proceed: unary<void, void>(),
+});
+
+if (process.argv[2] === 'serve') {
+  const [options] = await once(process, 'message');
+  const proceeding = deferred<void>();
+  let kept = 0;
+  const holder = implement(Holder, {
+    async keep(message) {
+      kept += 1;
+      await proceeding.promise;
+      return message.length;
+    },
+    async *measure(messages) {
+      for await (const message of messages) yield message.length;
+    },
+    kept: () => kept,
+    proceed: () => proceeding.resolve(),
+  });
+  await Worker.start({ ...options, services: [holder], logger: silentLogger });
+  process.on('disconnect', () => process.exit());
+}

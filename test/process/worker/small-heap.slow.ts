@@ -1,0 +1,72 @@
+import { type ChildProcess, fork } from 'node:child_process';
+import { once } from 'node:events';
+import { expect } from 'chai';
+import { deferred } from '../../../src/base/index.js';
+import { Cluster, type ClusterClient, type RpcError, silentLogger } from '../../../src/index.js';
+import { until } from '../../integration/cluster/support.js';
+import { Holder } from './small-heap-program.js';
+
+/** It takes 2 MB on the heap, and half as much on the wire. */
+const TEXT = `ą${'a'.repeat(1_000_000)}`;
+const CALLS_MAX = 100;
+
+describe('a worker with a heap of 64 MiB', () => {
+  let cluster: Cluster;
+  let client: ClusterClient;
+  let worker: ChildProcess;
+
+  beforeEach(async () => {
+    cluster = await Cluster.local({ workers: 0, services: [], logger: silentLogger });
+    client = await cluster.client({ retry: { attemptsMax: 1 }, rpc: { timeoutMs: 180_000, silenceMs: 60_000 } });
+    const execArgv = ['--max-old-space-size=64'];
+    worker = fork(new URL('small-heap-program.js', import.meta.url), ['serve'], { execArgv });
+    worker.send({ join: cluster.addresses, listen: '127.0.0.1:0', tls: await cluster.tls('worker', 'small') });
+    await client.service(Holder).kept(undefined, { waitForReady: true });
+  });
+  afterEach(async () => {
+    const hasSurvived = worker.kill('SIGKILL');
+    if (hasSurvived) await once(worker, 'exit');
+    await cluster.close();
+    expect(hasSurvived).to.equal(true);
+  });
+
+  const reason = (error: RpcError): string => error.reason;
+
+  it('rejects further streams while loops hold their last message, and lets those continue', async () => {
+    const proceeding = deferred<void>();
+    async function* messages(): AsyncGenerator<string> {
+      yield TEXT;
+      await proceeding.promise;
+      yield TEXT;
+    }
+    const open: AsyncIterator<number>[] = [];
+    let failure: string | undefined;
+    while (failure === undefined && open.length < CALLS_MAX) {
+      const replies = client.service(Holder).measure(messages())[Symbol.asyncIterator]();
+      failure = await replies.next().then(() => void open.push(replies), reason);
+    }
+    expect(failure).to.equal('OVERLOADED');
+    expect(open.length).to.be.above(3);
+    proceeding.resolve();
+    for (const replies of open) expect((await replies.next()).value).to.equal(TEXT.length);
+  });
+
+  it('rejects small requests that are large when decoded, until their handlers end', async () => {
+    const holder = client.service(Holder);
+    const rows = Array.from({ length: 40_000 }, () => ({}));
+    const calls: Promise<unknown>[] = [];
+    let hasFailed = false;
+    while (!hasFailed && calls.length < CALLS_MAX) {
+      calls.push(
+        holder.keep(rows).catch((error: RpcError) => {
+          hasFailed = true;
+          return error.reason;
+        }),
+      );
+      await until(async () => hasFailed || (await holder.kept()) === calls.length);
+    }
+    await holder.proceed();
+    expect(new Set(await Promise.all(calls))).to.deep.equal(new Set([rows.length, 'OVERLOADED']));
+    expect(await holder.keep(rows)).to.equal(rows.length);
+  });
+});
