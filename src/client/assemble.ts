@@ -37,7 +37,7 @@ import { WorkerSet } from './workers/worker-set.js';
 
 /** Dependencies shared by every kind of client. The sockets are already open. */
 export interface CommonParts {
-  readonly runtime: Pick<NodeRuntime, 'clock' | 'random' | 'logger' | 'resolve'>;
+  readonly runtime: Pick<NodeRuntime, 'clock' | 'random' | 'logger' | 'resolve' | 'buffers'>;
   readonly settings: Pick<
     ClientSettings,
     'balancing' | 'network' | 'outlier' | 'reconnect' | 'retry' | 'rpc' | 'transport'
@@ -75,6 +75,7 @@ export interface AssembleClientOptions extends CommonParts {
 /** The parts of a `ClusterClient`. */
 export interface ClusterClientDependencies {
   readonly env: CallEnvironment;
+  readonly buffers: NodeRuntime['buffers'];
   readonly registry: WorkerRegistry;
   readonly watcher: RegistryWatcher;
   /** Keeps the list of denied workers up to date. */
@@ -166,6 +167,7 @@ export function assembleClient(
   return {
     table,
     env,
+    buffers: runtime.buffers,
     registry,
     watcher,
     accessFollower,

@@ -68,6 +68,8 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   readonly admin: ClusterAdmin;
   /** @internal */
   readonly lifetime: InterceptingCaller;
+  /** @internal */
+  readonly buffers: ClusterClientDependencies['buffers'];
   private readonly closed = new AbortController();
   private readonly deps: ClusterClientDependencies;
   private readonly env: CallEnvironment;
@@ -83,6 +85,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     requireFactory(deps?.env, 'ClusterClient.connect');
     this.deps = deps;
     this.env = deps.env;
+    this.buffers = deps.buffers;
     this.registry = deps.registry;
     this.director = new CurrentDirector(deps.watcher, deps.env);
     this.admin = new ClusterAdmin(this.director);

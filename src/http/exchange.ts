@@ -8,8 +8,10 @@ import {
   setLivenessTimer,
   type Timer,
 } from '../base/index.js';
+import type { ClusterClient } from '../client/index.js';
 import {
   type ClusterCallOptions,
+  HeapClaim,
   type Headers as ReplyHeaders,
   replyHeaderEntries,
   USER_HEADER,
@@ -18,6 +20,7 @@ import { systemClock, systemRandom } from '../system/index.js';
 import { publicError, Rejection } from './errors.js';
 import { headerValue } from './header-value.js';
 import type { GatewaySettings } from './options.js';
+import { parseRequestJson } from './request-json.js';
 
 /**
  * The lifetime of one request: it ends with its response, at its deadline, when it stalls, or when the HTTP client
@@ -35,6 +38,7 @@ export class HttpExchange {
   private readonly controller = new AbortController();
   /** Aborted when the call is cancelled. */
   readonly signal: AbortSignal = this.controller.signal;
+  private readonly heap: HeapClaim | undefined;
   private deadlineTimer: Timer | undefined;
   private stallTimer: Timer | undefined;
   private timeoutMs: number | undefined;
@@ -44,7 +48,10 @@ export class HttpExchange {
   /** Why the gateway has aborted the call. */
   private cause: RpcError | undefined;
 
-  constructor(request: Request, settings: GatewaySettings) {
+  constructor(request: Request, settings: GatewaySettings, buffers?: ClusterClient['buffers']) {
+    this.heap =
+      buffers &&
+      new HeapClaim(buffers, 'gateway', () => new Rejection('OVERLOADED', 'the gateway is out of memory', 503));
     this.request = request;
     this.settings = settings;
     request.signal.addEventListener('abort', this.end);
@@ -78,6 +85,12 @@ export class HttpExchange {
       this.expect('more of the request body');
     }
     this.stallTimer?.cancel();
+  }
+
+  /** Parses a message of the body, and counts it in place of the previous one. @throws RpcError `OVERLOADED` */
+  parse(text: string): unknown {
+    if (!this.isReleased) this.heap?.resize(HEAP_BYTES_PER_CHAR * text.length);
+    return parseRequestJson(text);
   }
 
   callOptions(headers: Record<string, string>): ClusterCallOptions {
@@ -129,6 +142,7 @@ export class HttpExchange {
   /** Call this when the call has ended. */
   release(): void {
     this.isReleased = true;
+    this.heap?.release();
     // This ends a pending read, and leaves the rest of the body to the server. Cancelling it could close the socket before the
     // response is sent, or cause an uncaught exception in `Readable.toWeb`.
     this.reader?.releaseLock();
@@ -197,3 +211,6 @@ function validKey(key: string | undefined): string | undefined {
 const DISCONNECTED = new Rejection('CANCELLED_BY_CALLER', 'the HTTP client has disconnected');
 /** The call's timer may fire this much before the gateway's, although both have the same deadline. */
 const TIMER_SLACK_MS = 2;
+
+/** Typical of rows, together with their text. */
+const HEAP_BYTES_PER_CHAR = 8;

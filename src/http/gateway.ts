@@ -31,7 +31,7 @@ export function createGateway(client: ClusterClient, options: GatewayOptions): F
   const exposure = new Exposure(client, settings.services);
   const jobs = new JobRoutes(client, exposure, settings.jobs);
   const serve: FetchHandler = async (request) => {
-    const exchange = new HttpExchange(request, settings);
+    const exchange = new HttpExchange(request, settings, client.buffers);
     try {
       const url = new URL(request.url);
       admitOrigin(request, url, settings, exchange.headers);

@@ -84,10 +84,11 @@ export async function readInput(exchange: HttpExchange, format: Format): Promise
     if (format === 'json') {
       const chunks: Uint8Array[] = [];
       for await (const chunk of readBody(exchange, settings.messageBytesMax, 'message')) chunks.push(chunk);
-      return parseRequestJson(decodeText(Buffer.concat(chunks)) || '{}');
+      return exchange.parse(decodeText(Buffer.concat(chunks)) || '{}');
     }
     const messages: unknown[] = [];
     for await (const message of decodeEnvelopes(
+      exchange,
       wholeEnvelopes(readBody(exchange, Number.POSITIVE_INFINITY, 'message'), settings),
     )) {
       if (messages.push(message) > 1) break;
@@ -105,8 +106,8 @@ export async function* readInputs(exchange: HttpExchange, format: Format): Async
   const { settings } = exchange;
   const chunks = readBody(exchange, settings.uploadBytesMax, 'upload');
   try {
-    if (format === 'connect') yield* decodeEnvelopes(uploadEnvelopes(exchange, chunks));
-    else if (format === 'lines') yield* lines(chunks, settings);
+    if (format === 'connect') yield* decodeEnvelopes(exchange, uploadEnvelopes(exchange, chunks));
+    else if (format === 'lines') yield* lines(exchange, chunks);
     else yield* splitChunks(chunks);
   } catch (error) {
     throw undecodable(error, 'the request');
@@ -154,12 +155,15 @@ function wholeEnvelopes(chunks: AsyncIterable<Uint8Array>, settings: GatewaySett
   return readEnvelopes(chunks, (bytes) => checkSize(bytes, settings.messageBytesMax, 'message'));
 }
 
-async function* decodeEnvelopes(envelopes: AsyncIterable<ConnectEnvelope>): AsyncGenerator<unknown> {
+async function* decodeEnvelopes(
+  exchange: HttpExchange,
+  envelopes: AsyncIterable<ConnectEnvelope>,
+): AsyncGenerator<unknown> {
   let number = 1;
   try {
     for await (const { flags, text } of envelopes) {
       if (flags !== 0) throw new TypeError(`its envelope has the flags ${flags} instead of 0`);
-      yield parseRequestJson(text);
+      yield exchange.parse(text);
       number += 1;
     }
   } catch (error) {
@@ -167,7 +171,7 @@ async function* decodeEnvelopes(envelopes: AsyncIterable<ConnectEnvelope>): Asyn
   }
 }
 
-async function* lines(chunks: AsyncIterable<Uint8Array>, settings: GatewaySettings): AsyncGenerator<unknown> {
+async function* lines(exchange: HttpExchange, chunks: AsyncIterable<Uint8Array>): AsyncGenerator<unknown> {
   let parts: Uint8Array[] = [];
   let bytes = 0;
   let number = 1;
@@ -176,14 +180,14 @@ async function* lines(chunks: AsyncIterable<Uint8Array>, settings: GatewaySettin
       const text = decodeText(Buffer.concat(parts)).trim();
       parts = [];
       bytes = 0;
-      return text === '' ? [] : [parseRequestJson(text)];
+      return text === '' ? [] : [exchange.parse(text)];
     } catch (error) {
       throw undecodable(error, `line ${number}`);
     }
   };
   const append = (part: Uint8Array): void => {
     bytes += part.length;
-    checkSize(bytes, settings.messageBytesMax, 'message', `line ${number}`);
+    checkSize(bytes, exchange.settings.messageBytesMax, 'message', `line ${number}`);
     parts.push(part);
   };
   for await (const chunk of chunks) {
