@@ -1,5 +1,6 @@
 export { crc32 as systemCrc32 } from 'node:zlib';
 export { archivedSource } from './archived-source.js';
+export { bufferAllOutput, droppedLines, isOutputBehind, writeToStderr } from './bounded-output.js';
 export type { BlockedPeriod, WatchedWorker } from './busy-detector.js';
 export { BUSY_NOTICE_BYTE, isAuthenticNotice, readBusyNotice } from './busy-notice.js';
 export { cgroupCores, type ReadFile } from './cgroup.js';
