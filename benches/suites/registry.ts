@@ -24,6 +24,7 @@ import { rpcSuite } from './rpc.js';
 import { runnersSuite } from './runners.js';
 import { scaleSuite } from './scale.js';
 import { snapshotSuite } from './snapshot.js';
+import { transfersSuite } from './transfers.js';
 
 /** All suites by their names on the command line. */
 export const SUITES: Readonly<Record<string, Suite>> = {
@@ -40,6 +41,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   isolation: isolationSuite,
   snapshot: snapshotSuite,
   links: linksSuite,
+  transfers: transfersSuite,
   resumption: resumptionSuite,
   loss: lossSuite,
   backup: backupSuite,

@@ -44,7 +44,7 @@ export class Link {
     const link = new Link(new Child('link', { program }, '', [], [...nice, 'unshare', '--user', '--map-root-user']));
     try {
       link.namespaces = await link.router.request<string[]>('start', path);
-      const route = `route add ${SUBNET} dev link0${tcpAlgorithm === undefined ? '' : ` congctl ${tcpAlgorithm}`}`;
+      const route = `route add default dev link0${tcpAlgorithm === undefined ? '' : ` congctl ${tcpAlgorithm}`}`;
       for (const side of [0, 1] as const) link.ip(side, 'link set lo up', 'link set link0 txqueuelen 10000 up', route);
       return link;
     } catch (error) {
@@ -53,7 +53,7 @@ export class Link {
     }
   }
 
-  /** Gives a side one of the {@link HOSTS}. */
+  /** Gives a side an address, such as one of the {@link HOSTS}. */
   addHost(side: Side, host: string): void {
     this.ip(side, `address add ${host}/32 dev link0`);
   }
@@ -80,6 +80,5 @@ export class Link {
   }
 }
 
-const SUBNET = '10.78.0.0/24';
 /** The addresses of the three members. */
 export const HOSTS = ['10.78.0.1', '10.78.0.2', '10.78.0.3'] as const;
