@@ -40,4 +40,4 @@ export type {
   ReplicatedGroup,
 } from './replicated-group.js';
 export type { SnapshotDraft, SnapshotPart, SnapshotStore, StoredSnapshot } from './snapshot-store.js';
-export type { StateMachine } from './state-machine.js';
+export type { RetryFilter, StateMachine } from './state-machine.js';

@@ -42,6 +42,8 @@ export interface StateMachine {
    * Returns the error for commands when the leader is out of memory; otherwise `undefined`. Called for each command.
    */
   whyFull?(): RpcError | undefined;
+  /** Returns the filter for one leadership. With it, a new leader applies its log before it proposes anything. @internal */
+  retryFilter?(): RetryFilter;
   /**
    * Takes a snapshot of the current state. The chunks are read later, while `apply` continues, and must not show its
    * effects. The machine may reuse the memory of a chunk when the next one is read.
@@ -49,4 +51,16 @@ export interface StateMachine {
   snapshot(): AsyncIterable<Uint8Array>;
   /** Replaces the state by that of a snapshot. `apply` is not called until this has resolved. */
   restore(chunks: AsyncIterable<Uint8Array>): Promise<void>;
+}
+
+/** Keeps a leader from appending a command that its log already has. */
+export interface RetryFilter {
+  /**
+   * Returns the encoded list of commands to append for `commands`, which must have the same effects and replies.
+   *
+   * @param pendingIndex all entries before it have been applied
+   */
+  shorten(commands: Uint8Array, pendingIndex: number): Uint8Array;
+  /** The latest result of `shorten` has been appended. */
+  appended(index: number): void;
 }

@@ -8,7 +8,7 @@ import {
   reachedParts,
   skipsOwnKeys,
 } from '../../base/index.js';
-import type { LogIndex, StateMachine } from '../../raft/index.js';
+import type { LogIndex, RetryFilter, StateMachine } from '../../raft/index.js';
 import {
   type KvCommand,
   type KvRequest,
@@ -49,6 +49,7 @@ import {
 } from './memory-budget.js';
 import { PutReader } from './put-reader.js';
 import type { StoredReply } from './reply-window.js';
+import { SessionRetryFilter } from './retry-filter.js';
 import { type Checksum, decodeSnapshot, encodeSnapshot, hashState } from './snapshot-codec.js';
 import { joinAnswer, joinRanges, splitRanges } from './split-ranges.js';
 import { KvState, USER_BYTES_MAX } from './state.js';
@@ -347,6 +348,10 @@ export class KvMachine implements StateMachine {
 
   mayUseReserve(command: Uint8Array): boolean {
     return mayUseReserve(command);
+  }
+
+  retryFilter(): RetryFilter {
+    return new SessionRetryFilter(this, (stamp) => this.state.sessions.has(stamp));
   }
 
   whyFull(): RpcError | undefined {

@@ -45,6 +45,11 @@ export class SessionTable {
     return undefined;
   }
 
+  /** Whether a command was executed, and is not acknowledged yet. */
+  has({ id, sequence }: SessionStamp): boolean {
+    return this.get(id)?.replies.get(sequence) !== undefined;
+  }
+
   remember({ id, sequence }: SessionStamp, reply: StoredReply): void {
     const session = this.writable(id);
     const bytes = bytesOf(reply);

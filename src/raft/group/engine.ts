@@ -139,6 +139,10 @@ export class GroupEngine implements ApplierHost {
     return this.nowMs() - leaseClock.resumedMs < this.options.raft.electionTimeoutMs ? 'linearizable' : mode;
   }
 
+  get isLeading(): boolean {
+    return this.tracker.view.isLeading;
+  }
+
   get busyGroups(): number {
     return Math.min(this.parts.network.runsPerSlice ?? 1, BUSY_GROUPS_MAX);
   }

@@ -49,6 +49,8 @@ export interface GroupHost {
   readonly durations: GroupDurations;
   readonly logger: Logger;
   readonly leadershipLog: LeadershipLog;
+  /** See `LeadershipView`. */
+  readonly isLeading: boolean;
   nowMs(): number;
   /** The mode in which a read that asks for `mode` is safe now. */
   safeReadMode(mode: ReadMode): ReadMode;

@@ -3,7 +3,7 @@ import type { ProposalRejection } from '../../core/proposal.js';
 import type { LogEntry, LogIndex } from '../../log-entry.js';
 import { SPACE_LEVEL } from '../../log-store.js';
 import type { CommandSettle, ProposeOptions } from '../../replicated-group.js';
-import type { StateMachine } from '../../state-machine.js';
+import type { RetryFilter, StateMachine } from '../../state-machine.js';
 import type { BatchOptions } from '../options.js';
 import type { GroupHost } from '../parts.js';
 import { CommandQueue, costOf } from './command-queue.js';
@@ -21,7 +21,10 @@ import type { PendingBatch, Replies } from './pending-batch.js';
  */
 export class BatchProposer {
   private readonly host: GroupHost;
-  private readonly machine: Pick<StateMachine, 'mayUseReserve' | 'whyFull'>;
+  private readonly machine: StateMachine;
+  private retries: RetryFilter | undefined;
+  /** The entry that is being applied, or was applied last. */
+  private applyingIndex = 0;
   private readonly queue = new CommandQueue();
   private readonly low = new LowPriorityCommands();
   /** The next batch, which the core has rejected because too many bytes are uncommitted. */
@@ -35,9 +38,10 @@ export class BatchProposer {
   /** The earliest deadline of a command. */
   private deadlineMs = Number.POSITIVE_INFINITY;
 
-  constructor(host: GroupHost, machine: Pick<StateMachine, 'mayUseReserve' | 'whyFull'>) {
+  constructor(host: GroupHost, machine: StateMachine) {
     this.host = host;
     this.machine = machine;
+    this.retries = machine.retryFilter?.();
   }
 
   get queuedCount(): number {
@@ -51,8 +55,13 @@ export class BatchProposer {
 
   /** The time at which `sweep` or `fill` has something to do. */
   get dueMs(): number {
-    if (this.held !== undefined) return this.deadlineMs;
+    if (this.held !== undefined || this.awaitsEarlierTerms) return this.deadlineMs;
     return Math.min(this.deadlineMs, this.queue.dueMs(this.waitMs), this.low.dueMs);
+  }
+
+  /** The retry filter knows the commands of earlier terms only from the state machine. */
+  private get awaitsEarlierTerms(): boolean {
+    return this.retries !== undefined && !this.host.isLeading;
   }
 
   /**
@@ -87,6 +96,7 @@ export class BatchProposer {
 
   /** Proposes the batches that are due. */
   fill(nowMs: number): void {
+    if (this.awaitsEarlierTerms) return;
     while (this.held === undefined || this.propose(this.held, nowMs)) {
       const next = this.nextBatch(nowMs);
       if (next === undefined || !this.propose(next, nowMs)) return;
@@ -113,6 +123,7 @@ export class BatchProposer {
    * batches that the entry has replaced.
    */
   shiftBatch({ index, term }: LogEntry): PendingBatch | undefined {
+    this.applyingIndex = index;
     let found: PendingBatch | undefined;
     for (
       let next = this.inFlight.peekFront();
@@ -178,6 +189,7 @@ export class BatchProposer {
    */
   steppedDown(): void {
     for (let next = this.inFlight.shift(); next !== undefined; next = this.inFlight.shift()) this.orphans.push(next);
+    this.retries = this.machine.retryFilter?.();
     this.low.forget();
     this.rejectQueued(RpcError.of('NOT_LEADER', 'this director is no longer the leader of the group'));
   }
@@ -242,12 +254,14 @@ export class BatchProposer {
   private propose(batch: PendingBatch, nowMs: number): boolean {
     const { core, counters } = this.host;
     this.held = undefined;
-    const result = core.propose([batch.payload], nowMs);
+    batch.shortened ??= this.retries?.shorten(batch.payload, this.applyingIndex) ?? batch.payload;
+    const result = core.propose([batch.shortened], nowMs);
     if (!result.isAccepted) {
       if (result.reason === 'PROPOSAL_TAIL_FULL') this.held = batch;
       else this.rejectBatch(batch, rejectionError(result.reason));
       return false;
     }
+    this.retries?.appended(result.index);
     batch.index = result.index;
     batch.term = result.term;
     this.inFlight.push(batch);
@@ -256,7 +270,7 @@ export class BatchProposer {
     this.host.durations.batchCommands.record(batch.size / 1_000);
     counters.batches += 1;
     counters.commands += batch.size;
-    counters.bytes += batch.payload.length;
+    counters.bytes += batch.shortened.length;
     return true;
   }
 

@@ -28,6 +28,8 @@ export class PendingBatch {
   index = 0 as LogIndex;
   term = 0 as Term;
   readonly payload: Uint8Array;
+  /** The payload after the `RetryFilter`. */
+  shortened: Uint8Array | undefined;
   /** The number of commands in the entry. */
   readonly size: number;
   /** When its first command was submitted. */
