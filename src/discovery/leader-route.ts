@@ -148,12 +148,18 @@ export class LeaderRoute {
     return oldest !== undefined && this.clock.nowMs() - oldest.startedMs >= OVERDUE_MS;
   }
 
+  /** Whether packets keep arriving, as they do during a transfer in either direction, however long the link's queue is. */
+  private isHeard({ channel }: KnownDirector): boolean {
+    return this.clock.nowMs() - channel.heardMs < OVERDUE_MS;
+  }
+
   private moveOverdueCalls(): void {
     const better = this.director;
     if (!better.isUsable) return;
     for (const director of [...this.directors.all()]) {
-      const isWorse = director !== better && (better === this.leader || !director.isUsable);
-      if (!isWorse || !this.isOverdue(director)) continue;
+      if (director === better || !this.isOverdue(director)) continue;
+      // A usable director passes the calls on, so a transfer to or from it is not restarted.
+      if (director.isUsable && (better !== this.leader || this.isHeard(director))) continue;
       for (const call of [...director.calls]) if (call.isForLeader) call.abandon(`${better.name} is used instead`);
     }
   }
@@ -171,6 +177,7 @@ export class LeaderRoute {
       },
       reject: (error: RpcError) => {
         director.probedMs = askedMs;
+        if (error.reason === 'DEADLINE' && this.isHeard(director)) return;
         if (error.reason === 'DEADLINE') director.onSilence(askedMs);
         director.isLost = true;
         if (director === this.directors.near) this.directors.search();
