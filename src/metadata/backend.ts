@@ -1,4 +1,4 @@
-import type { ByteWriter } from '../base/index.js';
+import type { AbortSource, ByteWriter } from '../base/index.js';
 import type { CommandSettle, WritePriority } from '../raft/index.js';
 import type { KeyRange } from './protocol/key-value.js';
 import type { WatchMessage } from './protocol/watch-codec.js';
@@ -14,7 +14,7 @@ export interface MetadataBackend extends LeaderView {
    *
    * @param timeoutMs greater than 0
    */
-  execute(request: Uint8Array, timeoutMs: number, settle: CommandSettle, priority: WritePriority): void;
+  execute(request: Uint8Array, timeoutMs: number, settle: AttemptSettle, priority: WritePriority): void;
   /**
    * Proposes a put that may be batched with other puts in one call; if that call fails, all of them fail. Not
    * implemented by backends that make no network calls.
@@ -34,16 +34,23 @@ export interface MetadataBackend extends LeaderView {
   close(): Promise<void>;
 }
 
-/** What a backend knows about the leader. Not implemented by backends that make no network calls. */
+/** What a backend knows about the leader. */
 export interface LeaderView {
   /** The director that receives the next command. */
   readonly leader?: string;
   /** Whether the last director that was asked knew of no leader. */
   readonly isLeaderless?: boolean;
+  /** Whether a director answers and names a leader. */
+  readonly hasLeader?: boolean;
+}
+
+export interface AttemptSettle extends CommandSettle {
+  /** Cancels the attempt at the director. */
+  readonly signal?: AbortSource | undefined;
 }
 
 /** A put that may be batched with others; see `countPuts`. */
-export interface SharedPut extends CommandSettle {
+export interface SharedPut extends AttemptSettle {
   /** Upper bound for the length of the encoded request. */
   readonly bytesMax: number;
   /** Appends the encoded request to `to`. @throws RpcError `KV_INVALID` */

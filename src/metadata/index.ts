@@ -74,7 +74,7 @@ export { MetadataService } from './service.js';
 export { implementMetadata } from './store/handlers.js';
 export { KeyLimits, LIMIT_KEYS } from './store/key-limits.js';
 export { LocalBackend } from './store/local-backend.js';
-export { MetadataStore } from './store/metadata-store.js';
+export { type AdmittedRequest, MetadataStore } from './store/metadata-store.js';
 export type { ReplyReader } from './store/reply-budget.js';
 export { type MetadataUser, RequestGuard } from './store/request-guard.js';
 export { WatchedRecords, writeRecord } from './store/watched-records.js';

@@ -1,4 +1,4 @@
-import type { Brand, NodeId, Settle } from '../base/index.js';
+import type { AbortSource, Brand, NodeId, Settle } from '../base/index.js';
 import type { LogIndex, Term } from './log-entry.js';
 
 /** The id of a Raft group in its cluster. 0 is the metadata group; groups of users have 1 to 65,535. */
@@ -27,6 +27,8 @@ export interface ProposeOptions {
   readonly timeoutMs?: number | undefined;
   /** Default `normal`. */
   readonly priority?: CommandPriority | undefined;
+  /** The command stops waiting for a leader when its caller has cancelled. @internal */
+  readonly caller?: { readonly signal?: AbortSource | undefined } | undefined;
 }
 
 /** Receives the state machine's reply to a command, or the error. */

@@ -16,7 +16,7 @@ import type {
 /**
  * The outcome of a proposal at the leader. `executedUnknown`: it commits, and the proposer gets `PROPOSAL_UNKNOWN`;
  * `notExecutedUnknown`: it does not commit, and the proposer gets the same error; `lost`: `PROPOSAL_LOST`; `silent`: it
- * commits, and the proposer gets no reply.
+ * commits, and the proposer gets `PROPOSAL_UNKNOWN` only after 5 s.
  */
 export type Fate = 'ok' | 'executedUnknown' | 'notExecutedUnknown' | 'lost' | 'silent';
 
@@ -141,9 +141,11 @@ export class FakeGroup implements ReplicatedGroup {
       if (!this.pending.delete(settle)) return;
       if (fate === 'lost') settle.reject(RpcError.of('PROPOSAL_LOST', 'another entry took its place'));
       else {
+        const unknown = RpcError.of('PROPOSAL_UNKNOWN', 'the leader was lost');
         if (fate !== 'notExecutedUnknown') raft.commit(command);
         if (fate === 'ok') settle.resolve(this.lastReply);
-        else if (fate !== 'silent') settle.reject(RpcError.of('PROPOSAL_UNKNOWN', 'the leader was lost'));
+        else if (fate === 'silent') raft.clock.setTimer(5_000, () => settle.reject(unknown));
+        else settle.reject(unknown);
       }
     });
   }

@@ -7,6 +7,7 @@ import { CallReader, forClients } from './client-calls.js';
 import { ReplyBudget } from './reply-budget.js';
 import type { RequestGuard } from './request-guard.js';
 import { WatchHandlers, type WatchHandlersDependencies } from './watches/watch-handlers.js';
+import type { WriteOptions } from './write-windows.js';
 
 export interface MetadataHandlersDependencies extends WatchHandlersDependencies {
   readonly guard: RequestGuard;
@@ -35,22 +36,20 @@ export function implementMetadata(deps: MetadataHandlersDependencies): Implement
     execute: (request, context) => {
       checkBytes(request);
       nameLeader(context);
-      const options = {
-        timeoutMs: context.remainingMs() ?? TIMEOUT_MS,
-        priority: priorityFromHeaders(context.headers),
-      };
       const answer = new CommandAnswer();
-      store.submitAdmitted(guard.admit(request, context.peer), new CallReader(context), options, answer);
+      store.submitAdmitted(
+        guard.admit(request, context.peer),
+        new CallReader(context),
+        writeOptionsOf(context),
+        answer,
+      );
       return answer;
     },
     executeAll: (requests, context) => {
       checkBytes(requests);
       const check = guard.admitAll(requests, context.peer);
       nameLeader(context);
-      const options = {
-        timeoutMs: context.remainingMs() ?? TIMEOUT_MS,
-        priority: priorityFromHeaders(context.headers),
-      };
+      const options = writeOptionsOf(context);
       const answer = new CommandAnswer();
       const { fingerprint: user } = context.peer;
       if (check === undefined) store.submitAllAdmitted(requests, user, options, answer);
@@ -81,6 +80,10 @@ export function implementMetadata(deps: MetadataHandlersDependencies): Implement
     watchMany: (requests, context) => watches.watchMany(requests, context),
     leader: (request) => leaderReply({ group: store.group, clock: deps.clock, now: nameDirectors }, request),
   });
+}
+
+function writeOptionsOf(caller: CallContext): WriteOptions {
+  return { timeoutMs: caller.remainingMs() ?? TIMEOUT_MS, priority: priorityFromHeaders(caller.headers), caller };
 }
 
 class CommandAnswer extends PendingAnswer<Uint8Array> implements CommandSettle {

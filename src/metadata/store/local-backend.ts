@@ -1,6 +1,6 @@
 import { type Clock, linkSignals, RpcError } from '../../base/index.js';
 import type { CommandSettle, WritePriority } from '../../raft/index.js';
-import type { MetadataBackend, MetadataWatchRequest } from '../backend.js';
+import type { AttemptSettle, MetadataBackend, MetadataWatchRequest } from '../backend.js';
 import type { WatchMessage } from '../protocol/watch-codec.js';
 import { type AskedConsistency, consistencyUnder } from '../read-policy.js';
 import type { AdmittedRequest, MetadataStore } from './metadata-store.js';
@@ -30,7 +30,11 @@ export class LocalBackend implements MetadataBackend {
     this.ticker = new WatchTicker(deps.clock, HEARTBEAT_MS / 2);
   }
 
-  execute(request: Uint8Array, timeoutMs: number, settle: CommandSettle, priority: WritePriority): void {
+  get hasLeader(): boolean {
+    return this.deps.store.group.leadership.leader !== undefined;
+  }
+
+  execute(request: Uint8Array, timeoutMs: number, settle: AttemptSettle, priority: WritePriority): void {
     let admitted: AdmittedRequest;
     try {
       admitted = this.deps.guard.admit(request, this.deps.user);
@@ -38,7 +42,7 @@ export class LocalBackend implements MetadataBackend {
       settle.reject(RpcError.from(error));
       return;
     }
-    this.deps.store.submitAdmitted(admitted, this.reader, { timeoutMs, priority }, settle);
+    this.deps.store.submitAdmitted(admitted, this.reader, { timeoutMs, priority, caller: settle }, settle);
   }
 
   range(request: Uint8Array, asked: AskedConsistency, timeoutMs: number, settle: CommandSettle): void {

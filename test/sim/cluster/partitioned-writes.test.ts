@@ -25,6 +25,24 @@ describe('key-value writes in a partition', () => {
     expect(await cluster.run(client.metadata.get('cancelled'))).to.equal(undefined);
   });
 
+  it('are cancelled one by one, although they could share a call', async () => {
+    const { cluster, client, directors, links } = await start();
+    const writers = [client, ...directors];
+    await cluster.run(Promise.all(writers.map(({ metadata }) => metadata.put('key', ''))));
+    for (const director of directors) links('cut', director, directors);
+    await cluster.clock.advance(3_000);
+    const controller = new AbortController();
+    cluster.clock.setTimer(100, () => controller.abort());
+    const put = (key: string, signal?: AbortSignal) =>
+      Promise.allSettled(writers.map(({ metadata }) => metadata.put(key, '', { timeoutMs: 600_000, signal })));
+    const puts = [put('kept'), put('cancelled', controller.signal), put('cancelled', controller.signal)];
+    await cluster.clock.advance(1_000);
+    for (const director of directors) links('heal', director, directors);
+    await cluster.run(Promise.all(puts));
+    const { items } = await cluster.run(client.metadata.range({ prefix: '' }));
+    expect(items.map(({ key }) => key)).to.deep.equal(['kept', 'key']);
+  });
+
   it('keep their own timeouts if they share a call', async () => {
     const { cluster, client, leader, followers, links } = await start();
     links('cut', leader, followers);

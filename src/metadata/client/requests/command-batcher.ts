@@ -7,10 +7,9 @@ import {
   listItemEnd,
   RpcError,
 } from '../../../base/index.js';
-import type { CommandSettle } from '../../../raft/index.js';
 import { LANE_PAYLOAD_MAX } from '../../../rpc/index.js';
 import { queueMicrotask } from '../../../system/index.js';
-import type { SharedPut } from '../../backend.js';
+import type { AttemptSettle, SharedPut } from '../../backend.js';
 import { COMMAND_RETRIES } from './command-reply.js';
 
 /**
@@ -43,9 +42,10 @@ export class CommandBatcher {
     else if (timeoutMs > this.longestMs) this.longestMs = timeoutMs;
   }
 
-  private fits({ bytesMax }: SharedPut, timeoutMs: number): boolean {
+  private fits({ bytesMax, signal }: SharedPut, timeoutMs: number): boolean {
     const { puts, list } = this;
     if (puts.length === 0) return true;
+    if (signal !== puts[0]?.signal) return false;
     if (puts.length === COMMANDS_MAX || list.length + LIST_LENGTH_BYTES + bytesMax > BYTES_MAX) return false;
     // A director keeps all puts until the call ends, and should not execute one long after its timeout.
     return Math.max(timeoutMs, this.longestMs) <= TIMEOUT_RATIO_MAX * Math.min(timeoutMs, this.shortestMs);
@@ -91,15 +91,17 @@ export class CommandBatcher {
 
 /** Sends a batch of puts: a single put as a request, several as a list of requests that gets a list of replies. */
 interface BatcherOwner {
-  sendOne(request: Uint8Array, timeoutMs: number, settle: CommandSettle): void;
-  sendList(requests: Uint8Array, timeoutMs: number, settle: CommandSettle): void;
+  sendOne(request: Uint8Array, timeoutMs: number, settle: AttemptSettle): void;
+  sendList(requests: Uint8Array, timeoutMs: number, settle: AttemptSettle): void;
 }
 
-class ListSettle implements CommandSettle {
+class ListSettle implements AttemptSettle {
+  readonly signal: AttemptSettle['signal'];
   private readonly puts: readonly SharedPut[];
   private readonly requests: Uint8Array;
 
   constructor(puts: readonly SharedPut[], requests: Uint8Array) {
+    this.signal = puts[0]?.signal;
     this.puts = puts;
     this.requests = requests;
   }

@@ -20,7 +20,7 @@ import { decodeReply, readPutReply } from '../../protocol/reply-codec.js';
 import { requiredPermissions } from '../../protocol/required-permissions.js';
 import type { AskedConsistency } from '../../read-policy.js';
 import { errorInNewHistory, type Histories, type History, NEW_HISTORY } from '../history.js';
-import { ANSWERS, ATTEMPT_MS, COMMAND_RETRIES, type ReplyTo } from './command-reply.js';
+import { ANSWERS, COMMAND_RETRIES, type ReplyTo } from './command-reply.js';
 import type { Admission } from './in-flight-limit.js';
 import type { ClientSession, SessionManager } from './session-manager.js';
 import type { QueuedWrite, WriteOutcome, WriteQueue } from './write-queue.js';
@@ -139,6 +139,14 @@ export class CommandCall implements SharedPut, QueuedWrite {
 
   get timeoutMs(): number {
     return this.request.timeoutMs;
+  }
+
+  /**
+   * A cancelled write must not wait at a director for long, and be executed when an outage ends. Only puts with the same signal
+   * can share a call, so those with a short timeout have none.
+   */
+  get signal(): AbortSource | undefined {
+    return this.request.timeoutMs > SHORT_TIMEOUT_MS ? this.request.signal : undefined;
   }
 
   get isReady(): boolean {
@@ -309,9 +317,9 @@ export class CommandCall implements SharedPut, QueuedWrite {
     return { command: this.request.command, origin: 'user', session: this.session?.stamp(this.sequence) };
   }
 
+  /** An attempt gets all the remaining time. `LeaderRoute` ends it if its director is silent or no longer leads. */
   private attempt(): void {
-    const nowMs = this.host.clock.nowMs();
-    const leftMs = this.deadlineMs - nowMs;
+    const leftMs = this.leftMs();
     if (this.hasHistoryEnded) this.enterNewHistory();
     if (this.ended) return;
     if (leftMs <= 0) {
@@ -319,8 +327,7 @@ export class CommandCall implements SharedPut, QueuedWrite {
       return;
     }
     try {
-      const attemptMs = this.request.retry === 'inSession' ? this.queue.attemptMs(nowMs) : ATTEMPT_MS;
-      this.send(Math.min(leftMs, attemptMs));
+      this.send(Math.min(leftMs, ATTEMPT_MS_MAX));
       this.wasSent = true;
     } catch (error) {
       this.fail(RpcError.from(error)); // The command cannot be encoded.
@@ -421,6 +428,9 @@ function outcomeUnknown(error: RpcError): RpcError {
 
 /** How a slow store ends an attempt. The command then fails slightly before its deadline if no retry fits. */
 const TIMEOUTS: ReadonlySet<RpcError['reason']> = new Set(['DEADLINE', 'PROPOSAL_UNKNOWN', 'PROPOSALS_FULL']);
+/** A director needs a finite timeout. */
+const ATTEMPT_MS_MAX = 600_000;
+const SHORT_TIMEOUT_MS = 10_000;
 /** The answer to a put that returns no previous value. */
 const PUT = { type: 'put', previous: undefined } as const;
 /** Upper bound for the size of an encoded put, excluding key and value. */

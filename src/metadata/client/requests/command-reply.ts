@@ -26,8 +26,5 @@ export type ReplyTo<Command extends KvCommand> = KvReply & {
 /** Runs a command that may be retried any number of times. */
 export type RunCommand = <Command extends KvCommand>(command: Command, timeoutMs: number) => Promise<ReplyTo<Command>>;
 
-/** How long one attempt waits for its reply, after which another director may be tried. */
-export const ATTEMPT_MS = 5_000;
-
 /** `DEADLINE` ends one attempt of a command, which may have time left. */
 export const COMMAND_RETRIES: RetryPolicy = { backoff: { baseMs: 10, maxMs: 500 }, exceptions: { DEADLINE: true } };

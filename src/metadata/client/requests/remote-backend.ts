@@ -1,14 +1,13 @@
-import { type Clock, type Logger, RpcError } from '../../../base/index.js';
+import { type Clock, eitherSignal, type Logger, RpcError } from '../../../base/index.js';
 import type { Directors, KnownDirector, LeaderRoute } from '../../../discovery/index.js';
-import { type CommandSettle, callOptionsFor, type WritePriority } from '../../../raft/index.js';
-import { type CallOptions, type Headers, type MethodRef, methodRef } from '../../../rpc/index.js';
-import type { MetadataBackend, MetadataWatchRequest, SharedPut } from '../../backend.js';
+import { callOptionsFor, type WritePriority } from '../../../raft/index.js';
+import { type Headers, LANE_PAYLOAD_MAX, type MethodRef, methodRef } from '../../../rpc/index.js';
+import type { AttemptSettle, MetadataBackend, MetadataWatchRequest, SharedPut } from '../../backend.js';
 import type { WatchMessage } from '../../protocol/watch-codec.js';
 import type { AskedConsistency } from '../../read-policy.js';
 import { CONSISTENCIES, LEADER_HEADER, MetadataService } from '../../service.js';
 import { RemoteWatches } from '../watches/remote-watches.js';
 import { CommandBatcher } from './command-batcher.js';
-import { ATTEMPT_MS } from './command-reply.js';
 import { DirectorAttempt } from './director-attempt.js';
 
 /** Sends commands to the leader, and reads and watches to the directors that can serve them. */
@@ -22,8 +21,6 @@ export class RemoteBackend implements MetadataBackend {
   };
   private readonly ended = new AbortController();
   private readonly batchers: Readonly<Record<WritePriority, CommandBatcher>>;
-  /** Options shared by all calls with the default timeout, which saves an allocation per call. */
-  private readonly defaultOptions: Readonly<Record<WritePriority, CallOptions>>;
   private readonly watches: RemoteWatches;
   /** The leader at the time when the batched puts were added. */
   private batchLeader: KnownDirector;
@@ -39,12 +36,6 @@ export class RemoteBackend implements MetadataBackend {
       onDirectorFailed: (director, error) => this.route.onReadFailure(director, error),
     });
     this.batchLeader = this.route.director;
-    const defaultOptions = (priority: WritePriority) => this.optionsOf(priority, ATTEMPT_MS);
-    this.defaultOptions = {
-      high: defaultOptions('high'),
-      normal: defaultOptions('normal'),
-      low: defaultOptions('low'),
-    };
     this.batchers = { high: this.newBatcher('high'), normal: this.newBatcher('normal'), low: this.newBatcher('low') };
   }
 
@@ -52,12 +43,16 @@ export class RemoteBackend implements MetadataBackend {
     return this.route.isLeaderless;
   }
 
+  get hasLeader(): boolean {
+    return this.route.director.isUsable;
+  }
+
   /** `HOST:PORT` of the director that the client considers the leader. */
   get leader(): string {
     return this.route.director.name;
   }
 
-  execute(request: Uint8Array, timeoutMs: number, settle: CommandSettle, priority: WritePriority): void {
+  execute(request: Uint8Array, timeoutMs: number, settle: AttemptSettle, priority: WritePriority): void {
     this.batchers[priority].send(); // The puts that came before are sent first.
     this.begin(this.route.director, EXECUTE, request, timeoutMs, settle, priority);
   }
@@ -74,7 +69,7 @@ export class RemoteBackend implements MetadataBackend {
     if (isAlone) batcher.send();
   }
 
-  range(request: Uint8Array, consistency: AskedConsistency, timeoutMs: number, settle: CommandSettle): void {
+  range(request: Uint8Array, consistency: AskedConsistency, timeoutMs: number, settle: AttemptSettle): void {
     this.batchers.normal.send();
     const input = new Uint8Array(1 + request.length);
     input[0] = CONSISTENCIES.indexOf(consistency);
@@ -107,13 +102,9 @@ export class RemoteBackend implements MetadataBackend {
   }
 
   private newBatcher(priority: WritePriority): CommandBatcher {
-    const send = (method: MethodRef) => (input: Uint8Array, timeoutMs: number, settle: CommandSettle) =>
+    const send = (method: MethodRef) => (input: Uint8Array, timeoutMs: number, settle: AttemptSettle) =>
       this.begin(this.batchLeader, method, input, timeoutMs, settle, priority);
     return new CommandBatcher({ sendOne: send(EXECUTE), sendList: send(EXECUTE_ALL) });
-  }
-
-  private optionsOf(priority: WritePriority, timeoutMs: number): CallOptions {
-    return { timeoutMs, onHeaders: this.onHeaders, ...callOptionsFor(priority) };
   }
 
   private begin(
@@ -121,7 +112,7 @@ export class RemoteBackend implements MetadataBackend {
     method: MethodRef,
     input: Uint8Array,
     timeoutMs: number,
-    settle: CommandSettle,
+    settle: AttemptSettle,
     priority: WritePriority,
     isForLeader = true,
   ): void {
@@ -129,8 +120,10 @@ export class RemoteBackend implements MetadataBackend {
       settle.reject(RpcError.of('CLOSED', 'the metadata client was closed'));
       return;
     }
-    const options = timeoutMs === ATTEMPT_MS ? this.defaultOptions[priority] : this.optionsOf(priority, timeoutMs);
     const attempt = new DirectorAttempt(this.route, director, this.clock.nowMs(), isForLeader, settle);
+    if (input.length > LANE_PAYLOAD_MAX) attempt.upload = new AbortController();
+    const ownerSignal = eitherSignal(settle.signal, attempt.upload?.signal);
+    const options = { timeoutMs, ownerSignal, onHeaders: this.onHeaders, ...callOptionsFor(priority) };
     director.channel.begin(method, input, options, attempt);
     this.route.refresh(director);
   }

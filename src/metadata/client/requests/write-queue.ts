@@ -1,7 +1,6 @@
 import { type Clock, RpcError } from '../../../base/index.js';
 import { shedError } from '../../../rpc/index.js';
 import type { LeaderView } from '../../backend.js';
-import { ATTEMPT_MS } from './command-reply.js';
 import { type Admission, InFlightLimit, type SizedWrite } from './in-flight-limit.js';
 import { type OrderedWrite, WriteOrder } from './write-order.js';
 
@@ -30,8 +29,6 @@ export class WriteQueue {
   private readonly order: WriteOrder<QueuedWrite>;
   private readonly limit = new InFlightLimit();
   private inFlightBytes = 0;
-  /** Since when writes have been in flight without a break. */
-  private busySinceMs = 0;
   private isAdvancing = false;
   /** When the in-flight limit last held a write back, or was too high for a congested store. */
   private limitedAtMs = Number.NEGATIVE_INFINITY;
@@ -55,15 +52,6 @@ export class WriteQueue {
     if (this.inFlightBytes === 0) this.endOverloadIfCalm(nowMs);
     this.order.push(write);
     this.advance(nowMs);
-  }
-
-  /**
-   * The timeout of an attempt that starts now. It counts from the beginning of the store's silence, so that the attempts of an
-   * outage end together. Otherwise a director would drop the oldest writes, and execute the later ones before their retries.
-   */
-  attemptMs(nowMs: number): number {
-    const silentMs = nowMs - Math.max(this.busySinceMs, this.limit.repliedAtMs);
-    return Math.max(1, ATTEMPT_MS - silentMs);
   }
 
   /** Ends an attempt. Call {@link advance} afterwards. */
@@ -130,7 +118,6 @@ export class WriteQueue {
   private start(write: QueuedWrite, nowMs: number): void {
     this.order.shift();
     this.order.onAttemptStart();
-    if (this.inFlightBytes === 0) this.busySinceMs = nowMs;
     this.inFlightBytes += write.sizeBytes;
     write.admitted({ atMs: nowMs, inFlightBytes: this.inFlightBytes });
   }
@@ -184,11 +171,13 @@ export class WriteQueue {
     const { isCongested, repliedAtMs } = this.limit;
     // A congested store may still be committing writes that have timed out.
     const isStoreReplying = repliedAtMs > write.startedAtMs - (isCongested ? write.timeoutMs : 0);
-    write.rejected(
-      isStoreReplying && !write.isExempt
-        ? shedError('the key-value store is', 'flotilla.metadata.execute')
-        : (this.outageError ?? RpcError.of('NO_LEADER', 'the write was not sent, because no leader answered in time')),
-    );
+    if (!isStoreReplying && this.backend.hasLeader !== true) {
+      write.rejected(
+        this.outageError ?? RpcError.of('NO_LEADER', 'the write was not sent, because no leader answered in time'),
+      );
+    } else if (write.isExempt)
+      write.rejected(RpcError.of('DEADLINE', 'the write waited for earlier ones', { maybeExecuted: false }));
+    else write.rejected(shedError('the key-value store is', 'flotilla.metadata.execute'));
   }
 }
 

@@ -1,4 +1,4 @@
-import { isTransient, type NodeId, type RetryExceptions, RpcError } from '../../../base/index.js';
+import { abortError, isTransient, type NodeId, type RetryExceptions, RpcError } from '../../../base/index.js';
 import type { CommandSettle, LeadershipView, ProposeOptions } from '../../replicated-group.js';
 import type { GroupCounters } from '../counters.js';
 import type { LeadershipTracker } from '../leadership-tracker.js';
@@ -67,7 +67,7 @@ export class CommandRouter {
     deadlineMs: number,
   ): Promise<Uint8Array> {
     const cost = costOf({ bytes: command });
-    this.checkCapacity(command, cost);
+    this.checkCapacity(command, cost, options);
     this.forwardedBytes += cost;
     const routed: RoutedCommand = { wake: undefined };
     this.routed.add(routed);
@@ -79,6 +79,7 @@ export class CommandRouter {
           this.assertRetryable(error, deadlineMs);
         }
         await this.leaderChange(routed, Math.min(RETRY_MS, deadlineMs - this.parts.clock.nowMs()));
+        if (options?.caller?.signal?.aborted === true) throw abortError(options.caller.signal, false);
       }
     } finally {
       this.forwardedBytes -= cost;
@@ -86,7 +87,7 @@ export class CommandRouter {
     }
   }
 
-  private checkCapacity(command: Uint8Array, cost: number): void {
+  private checkCapacity(command: Uint8Array, cost: number, options: ProposeOptions | undefined): void {
     const { commandBytesMax, queueBytesMax } = this.parts.options;
     if (command.length > commandBytesMax) {
       throw RpcError.of(
@@ -94,7 +95,7 @@ export class CommandRouter {
         `the command has ${command.length} bytes; at most ${commandBytesMax} are allowed`,
       );
     }
-    if (this.forwardedBytes + cost > queueBytesMax) {
+    if (this.forwardedBytes + cost > queueBytesMax && options?.priority !== 'urgent') {
       throw RpcError.of(
         'PROPOSALS_FULL',
         `${this.forwardedBytes} bytes of commands are already waiting for the leader`,
