@@ -1,6 +1,7 @@
 import type { EtcdAccounts } from '../access/index.js';
 import {
   type Clock,
+  deferred,
   KeyedSemaphore,
   LIMITS,
   type Logger,
@@ -8,8 +9,10 @@ import {
   type Random,
   RpcError,
   type SocketAddress,
+  waitAtMost,
 } from '../base/index.js';
 import {
+  type AdmittedRequest,
   decodeReply,
   encodeRequest,
   type KvCommand,
@@ -137,19 +140,34 @@ export class EtcdContext {
 
   /** Splits the command's ranges again, with a newer state, as long as the split is outdated. @throws RpcError, GrpcError */
   private async propose(command: Parameters<RequestGuard['admitCommand']>[0], call: RequestOrigin): Promise<KvReply> {
-    const { store, guard, clock } = this.host;
+    const { guard, clock } = this.host;
     const endMs = clock.nowMs() + call.timeoutMs;
     for (let { timeoutMs } = call; timeoutMs > 0; timeoutMs = endMs - clock.nowMs()) {
       const admitted = guard.admitCommand(command, call.user);
       const request = encodeRequest({ command: admitted.split ?? command, origin: 'user', session: undefined });
-      const bytes = await new Promise<Uint8Array>((resolve, reject) =>
-        store.submitAdmitted({ request, ...admitted }, this.readerOf(call), { timeoutMs }, { resolve, reject }),
-      );
-      const reply = decodeReply(bytes);
+      const reply = decodeReply(await this.submit({ request, ...admitted }, call, timeoutMs));
       if (reply.answer.type !== 'error' || reply.answer.message !== SPLIT_OUTDATED.message) return reply;
       await this.barrier(timeoutMs);
     }
     throw etcdError('timeout');
+  }
+
+  /** Waits beyond `timeoutMs` if the caller does, but only while there is a leader, so that a client leaves a cut-off director. */
+  private async submit(admitted: AdmittedRequest, call: RequestOrigin, timeoutMs: number): Promise<Uint8Array> {
+    const { store, clock } = this.host;
+    const hasLeader = (): boolean => store.group.leadership.leader !== undefined;
+    const extraMs = hasLeader() ? Math.min(call.givenTimeoutMs ?? 0, COMMIT_MS_MAX) - call.timeoutMs : 0;
+    const caller = extraMs > 0 ? new AbortController() : undefined;
+    const { promise, resolve, reject } = deferred<Uint8Array>();
+    const options = { timeoutMs: timeoutMs + Math.max(0, extraMs), caller };
+    store.submitAdmitted(admitted, this.readerOf(call), options, { resolve, reject });
+    if (caller === undefined) return await promise;
+    while (!(await waitAtMost(clock, call.timeoutMs, promise))) {
+      if (hasLeader()) continue;
+      caller.abort();
+      throw etcdError('timeout');
+    }
+    return await promise;
   }
 
   /** Waits until this director's state has everything that was acknowledged before. @throws GrpcError */
@@ -304,3 +322,5 @@ export type RequestOrigin = Pick<GrpcCall<MetadataUser>, 'user' | 'timeoutMs'> &
 export const ANONYMOUS_ID = 'etcd' as NodeId;
 const QUEUE_WRITES_MAX = 32;
 const PAGE_ITEMS = 1_000;
+
+const COMMIT_MS_MAX = 600_000;

@@ -6,8 +6,10 @@ import type { GrpcError } from './status.js';
 /** The caller and the deadline of a call. */
 export interface GrpcCall<User> {
   readonly user: User;
-  /** The caller's timeout. */
+  /** The caller's timeout, up to the server's limit. */
   readonly timeoutMs: number;
+  /** The caller's timeout without that limit. */
+  readonly givenTimeoutMs?: number;
   /** Aborted when the caller has cancelled. */
   readonly signal: AbortSignal;
   /** The same as `signal.aborted`, where the signal is only made on demand. */

@@ -87,7 +87,7 @@ export class GrpcServer<User> {
       } catch (thrown) {
         return rejectStream(stream, this.failure(thrown, { user, path, needsLeader }));
       }
-      const timeoutMs = Math.min(parseTimeout(headers.get('grpc-timeout')) ?? TIMEOUT_MS, TIMEOUT_MS);
+      const timeoutMs = parseTimeout(headers.get('grpc-timeout')) ?? TIMEOUT_MS;
       const limits = { messageBytesMax, memory };
       const context = { user, path, needsLeader, timeoutMs, running, limits };
       if (method.kind === 'unary') return new UnaryCall(this, method, stream, context);
@@ -149,6 +149,7 @@ interface GrpcCallContext<User> extends CallOrigin<User> {
 class UnaryCall<User> implements Http2StreamReader, GrpcCall<User> {
   readonly user: User;
   readonly timeoutMs: number;
+  readonly givenTimeoutMs: number;
   private readonly origin: CallOrigin<User>;
   private readonly server: GrpcServer<User>;
   private readonly method: UnaryMethod<User>;
@@ -171,7 +172,8 @@ class UnaryCall<User> implements Http2StreamReader, GrpcCall<User> {
     this.stream = stream;
     this.user = context.user;
     this.origin = context;
-    this.timeoutMs = context.timeoutMs;
+    this.timeoutMs = Math.min(context.timeoutMs, TIMEOUT_MS);
+    this.givenTimeoutMs = context.timeoutMs;
     this.running = context.running;
     this.memory = context.limits.memory;
     this.assembler = new MessageAssembler(context.limits, (message) => this.run(message));
@@ -278,5 +280,5 @@ const failureBlocks = new WeakMap<GrpcError, Buffer>();
 const LARGE_BYTES = 16 * 1024;
 /** Maximum number of in-flight calls per connection. */
 const RUNNING_MAX = 4_096;
-/** Maximum timeout of a call. etcd gives a proposal 5 s plus two election timeouts. */
+/** Maximum timeout of a call, except for a commit in progress. etcd gives a proposal 5 s plus two election timeouts. */
 const TIMEOUT_MS = 10_000;

@@ -11,7 +11,7 @@ import {
   RequestGuard,
   WatchedRecords,
 } from '../../../src/metadata/index.js';
-import type { CommandSettle, LogIndex } from '../../../src/raft/index.js';
+import type { CommandSettle, LogIndex, ProposeOptions } from '../../../src/raft/index.js';
 import { ALLOW_ALL } from '../../../src/rpc/index.js';
 import { systemCrc32, systemRandom } from '../../../src/system/index.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
@@ -54,6 +54,8 @@ function follower() {
     leader,
     machine,
     context,
+    user,
+    clock,
     admit: () => outcomeOf(async () => await callers.admit(user, '/etcdserverpb.KV/Range')),
     put: () => outcomeOf(() => context.execute(PUT, { user, timeoutMs: 1_000 })),
   };
@@ -83,6 +85,28 @@ describe('etcd: a director that lags behind the leader', () => {
     cluster.hasLeader = false;
     expect([await put(), leader.revision]).to.deep.equal(['etcdserver: request timed out', 1]);
   });
+
+  for (const [what, leader, outcome] of [
+    ['waits for a slow commit as long as its client does', 'd2', undefined],
+    ['stops waiting for a slow commit when it has lost its leader', undefined, 'etcdserver: request timed out'],
+  ] as const) {
+    it(what, async () => {
+      const { context, group, user, clock } = follower();
+      let options: ProposeOptions | undefined;
+      let result: string | undefined;
+      context.host.store.submitAdmitted = (_request, _reader, given) => {
+        options = given;
+      };
+      Object.assign(group.leadership, { leader: 'd2' });
+      void outcomeOf(() => context.execute(PUT, { user, timeoutMs: 10_000, givenTimeoutMs: 60_000 })).then((each) => {
+        result = each;
+      });
+      await clock.advance(15_000);
+      Object.assign(group.leadership, { leader });
+      await clock.advance(10_000);
+      expect([options?.timeoutMs, result, options?.caller?.signal?.aborted]).to.deep.equal([60_000, outcome, !leader]);
+    });
+  }
 
   it('admits no call before it has caught up once, and needs no leader for that afterwards', async () => {
     const { admit, cluster } = follower();
