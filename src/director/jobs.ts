@@ -59,7 +59,7 @@ export class DirectorJobs {
   }
 
   /** Answers a request, wherever the leader is. */
-  async request(request: JobRequest, context?: Pick<CallContext, 'signal'>): Promise<unknown> {
+  async request(request: JobRequest, context?: Pick<CallContext, 'signal'> & Partial<CallContext>): Promise<unknown> {
     const { metadata, calls, node } = this.deps;
     const { leader = node } = metadata.group.leadership;
     if (leader === node) return await this.serve(request, context);
@@ -68,8 +68,9 @@ export class DirectorJobs {
     const isWork = role === 'worker' && (request.operation === 'take' || request.operation === 'report');
     const { signal: term } = this.term;
     const { signal, unlink } = linkSignals(term, context?.signal);
+    const timeoutMs = context?.remainingMs?.() ?? TIMEOUT_MS;
     try {
-      return await calls.unary(leader, isWork ? FORWARD_WORK : FORWARD, forwarded, { signal, timeoutMs: TIMEOUT_MS });
+      return await calls.unary(leader, isWork ? FORWARD_WORK : FORWARD, forwarded, { signal, timeoutMs });
     } catch (error) {
       throw term.aborted ? term.reason : error;
     } finally {

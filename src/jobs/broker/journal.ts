@@ -159,7 +159,9 @@ export class Journal {
     for (; ; await pause(this.clock, FULL_RETRY_MS)) {
       this.ending.signal.throwIfAborted();
       try {
-        return await new Promise((resolve, reject) => this.store.group.submit(request, undefined, { resolve, reject }));
+        return await new Promise((resolve, reject) =>
+          this.store.group.submit(request, WHILE_LEADING, { resolve, reject }),
+        );
       } catch (thrown) {
         const error = RpcError.from(thrown);
         if (error.maybeExecuted) this.ending.abort(error);
@@ -240,6 +242,8 @@ class Batch {
   }
 }
 
+/** A slow commit must not end the broker: its successor would wait behind the same entries. */
+const WHILE_LEADING = { timeoutMs: 600_000 };
 const ROUND_BYTES = 256 * 1024;
 const PAGE_KEYS = 200;
 const FULL_RETRY_MS = 20;

@@ -97,7 +97,7 @@ export class Reporter implements AttemptListener {
     const { signal, unlink } = linkSignals(this.closed, this.history.signal);
     const { postponed } = await client
       .service(JobService)
-      .report({ instance, sequence: ++this.sequence, reports, checks, ready }, { signal })
+      .report({ instance, sequence: ++this.sequence, reports, checks, ready }, { signal, timeoutMs: REPORT_TIMEOUT_MS })
       .finally(unlink)
       .catch((thrown: unknown) => this.replaceRejected(reports, RpcError.from(thrown)));
     for (const check of checks) {
@@ -170,6 +170,8 @@ export const NEW_HISTORY = 'the cluster was restored or replaced during the atte
 const UNDELIVERABLE: readonly RpcReason[] = ['MESSAGE_TOO_LARGE', 'INPUT_INVALID', 'MESSAGE_UNDECODABLE'];
 /** Checks get this fraction of a batch in addition. */
 const CHECKS_SHARE = 1 / 8;
+/** A large result may take long. The client moves the call if its director is silent or has no leader. */
+const REPORT_TIMEOUT_MS = 600_000;
 const RETRY_MS = 200;
 const REPORT_BYTES = 100;
 const POSTPONED_MS = 5_000;
