@@ -25,7 +25,7 @@ type memberClient struct {
 type memberJob struct {
 	target
 	Count, ValueBytes     int
-	Operation             string
+	Operation, Name       string
 	IntervalMs, TimeoutMs float64
 	DurationMs            float64
 }
@@ -62,6 +62,8 @@ func (m *memberClient) handle(next request, _ func()) (any, error) {
 			return nil, err
 		}
 		return map[string]any{"isLeader": status.Leader == status.Header.MemberId, "term": status.RaftTerm}, nil
+	case "handOver":
+		return nil, m.handOver(ctx, job.Name)
 	case "fill":
 		return nil, m.fill(job)
 	case "compact":
@@ -85,6 +87,20 @@ func (m *memberClient) handle(next request, _ func()) (any, error) {
 		return m.probes, nil
 	}
 	return nil, fmt.Errorf("no handler for %s", next.Method)
+}
+
+func (m *memberClient) handOver(ctx context.Context, name string) error {
+	list, err := m.store.client.MemberList(ctx)
+	if err != nil {
+		return err
+	}
+	for _, member := range list.Members {
+		if member.Name == name {
+			_, err = m.store.client.MoveLeader(ctx, member.ID)
+			return err
+		}
+	}
+	return fmt.Errorf("no member is named %s", name)
 }
 
 func (m *memberClient) fill(job memberJob) error {

@@ -74,7 +74,7 @@ export class SnapshotClusters {
     return await this.withMembers(job.store, link, dir, false, async (create) => {
       const pair = await Promise.all([create(0, 0), create(1, 1)]);
       await within('the members did not start', Promise.all(pair.map((member) => member.start())));
-      const side = await leaderOf(pair);
+      const side = (await leaderOf(pair)) as Side;
       const far = side === 0 ? 1 : 0;
       await pair[side].beginProbes(job.probes);
       const [receiver] = await Promise.all([create(2, far), sleep(job.warmupMs)]);
@@ -93,11 +93,12 @@ export class SnapshotClusters {
     await rm(dir, { recursive: true, force: true });
     const link = await Link.start(this.testbed.router, path, tcpAlgorithm);
     return await this.withMembers(store, link, dir, false, async (create) => {
-      const pair = await Promise.all([create(0, 0), create(1, 1)]);
-      await within('the members did not start', Promise.all(pair.map((member) => member.start())));
-      const side = await leaderOf(pair);
-      await within('the third member did not start', (await create(2, side === 0 ? 1 : 0)).start());
-      return await use(pair[side]);
+      const members = await Promise.all([create(0, 0), create(1, 1), create(2, 1)]);
+      await within('the members did not start', Promise.all(members.map((member) => member.start())));
+      const leader = await leaderOf(members);
+      if (leader > 0) await members[leader]?.handOver('m1');
+      await leaderOf([members[0]]);
+      return await use(members[0]);
     });
   }
 
@@ -111,7 +112,7 @@ export class SnapshotClusters {
       await within('the members did not start', Promise.all([first, second, receiver].map((each) => each.start())));
       await receiver.kill();
       const pair = [first, second] as const;
-      await pair[await leaderOf(pair)].fill({ count: Math.ceil(snapshotBytes / VALUE_BYTES), valueBytes: VALUE_BYTES });
+      await pair[(await leaderOf(pair)) as 0 | 1].fill({ count: Math.ceil(snapshotBytes / VALUE_BYTES), valueBytes: VALUE_BYTES });
       for (const member of pair) await member.compact();
     });
     this.prepared.add(dir);
@@ -190,14 +191,14 @@ async function whileBusy<T>(processes: number, work: () => Promise<T>): Promise<
   }
 }
 
-async function leaderOf(pair: readonly [Member, Member]): Promise<0 | 1> {
+async function leaderOf(members: readonly Member[]): Promise<number> {
   let index = -1;
   const isElected = async (): Promise<boolean> => {
-    index = (await Promise.all(pair.map((member) => member.state()))).findIndex(({ isLeader }) => isLeader);
+    index = (await Promise.all(members.map((member) => member.state()))).findIndex(({ isLeader }) => isLeader);
     return index >= 0;
   };
   if (!(await becomesTrue(isElected, START_MS, 20))) throw new Error(`no leader was elected within ${START_MS} ms`);
-  return index === 0 ? 0 : 1;
+  return index;
 }
 
 async function becomesTrue(condition: () => Promise<boolean>, limitMs: number, pauseMs: number): Promise<boolean> {

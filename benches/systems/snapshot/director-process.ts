@@ -60,6 +60,7 @@ serveRequests({
       sentSnapshotBytes: isSent ? snapshotBytes() : 0,
     };
   },
+  handOver: ({ name }: { readonly name: string }) => started().admin.transferLeadership(name),
   fill: async ({ count, valueBytes }: { readonly count: number; readonly valueBytes: number }) => {
     let next = 0;
     const write = async (): Promise<void> => {

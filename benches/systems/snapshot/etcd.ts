@@ -49,6 +49,10 @@ class EtcdMember implements Member {
     return { isLeader, term, sentSnapshotBytes: this.sentSnapshotBytes };
   }
 
+  handOver(name: string): Promise<void> {
+    return this.client.request('handOver', { name });
+  }
+
   fill(job: Parameters<Member['fill']>[0]): Promise<void> {
     return this.client.request('fill', job);
   }

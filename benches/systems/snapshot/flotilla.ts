@@ -25,6 +25,7 @@ export function flotillaStore(system: string): Store {
       return {
         start: () => child.request('start', start),
         state: () => child.request('state'),
+        handOver: (name) => child.request('handOver', { name }),
         fill: (job) => child.request('fill', job),
         compact: () => child.request('compact'),
         beginProbes: (job) => child.request('beginProbes', job),

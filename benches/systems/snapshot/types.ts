@@ -25,6 +25,8 @@ export interface Member {
   /** Resolves when the member belongs to a cluster with a leader. */
   start(): Promise<void>;
   state(): Promise<MemberState>;
+  /** On the leader: makes the member with this name the leader. */
+  handOver(name: string): Promise<void>;
   /** On the leader: writes `count` values of `valueBytes` random bytes. */
   fill(job: { readonly count: number; readonly valueBytes: number }): Promise<void>;
   /** Takes a snapshot, so that after a restart the log no longer has what `fill` wrote. */
