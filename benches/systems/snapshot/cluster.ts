@@ -112,7 +112,10 @@ export class SnapshotClusters {
       await within('the members did not start', Promise.all([first, second, receiver].map((each) => each.start())));
       await receiver.kill();
       const pair = [first, second] as const;
-      await pair[(await leaderOf(pair)) as 0 | 1].fill({ count: Math.ceil(snapshotBytes / VALUE_BYTES), valueBytes: VALUE_BYTES });
+      await pair[(await leaderOf(pair)) as 0 | 1].fill({
+        count: Math.ceil(snapshotBytes / VALUE_BYTES),
+        valueBytes: VALUE_BYTES,
+      });
       for (const member of pair) await member.compact();
     });
     this.prepared.add(dir);

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { NodeId } from '../../../src/base/index.js';
 import { checkOptions, directorDependencies, openStorage } from '../../../src/director/index.js';
 import { letHeapGrow } from '../../../src/entries/system.js';
 import { Director, type DirectorOptions } from '../../../src/index.js';
@@ -60,7 +61,7 @@ serveRequests({
       sentSnapshotBytes: isSent ? snapshotBytes() : 0,
     };
   },
-  handOver: ({ name }: { readonly name: string }) => started().admin.transferLeadership(name),
+  handOver: ({ name }: { readonly name: string }) => metadataGroup().transferLeadership(name as NodeId),
   fill: async ({ count, valueBytes }: { readonly count: number; readonly valueBytes: number }) => {
     let next = 0;
     const write = async (): Promise<void> => {
@@ -70,12 +71,10 @@ serveRequests({
   },
   /** A director keeps the log since the older of two snapshots. */
   compact: async () => {
-    const group = started().group(0);
-    if (!(group instanceof RaftGroup)) throw new Error('expected: a Raft group');
     for (let taken = 0; taken < 2; taken += 1) {
       await started().metadata.put(KEY, VALUE, PATIENT);
       await started().metadata.get(KEY, PATIENT);
-      await group.snapshotNow();
+      await metadataGroup().snapshotNow();
     }
   },
   beginProbes: (job: ProbeJob) => {
@@ -114,6 +113,12 @@ async function probe({ operation, timeoutMs }: ProbeJob): Promise<Probe> {
 function snapshotBytes(): number {
   const files = readdirSync(dataDir, { recursive: true, encoding: 'utf8' }).filter((file) => file.endsWith('.snap'));
   return Math.max(...files.map((file) => statSync(join(dataDir, file)).size));
+}
+
+function metadataGroup(): RaftGroup {
+  const group = started().group(0);
+  if (!(group instanceof RaftGroup)) throw new Error('expected: a Raft group');
+  return group;
 }
 
 function started(): Director {
