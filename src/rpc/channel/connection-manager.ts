@@ -180,7 +180,8 @@ export class ConnectionManager implements ConnectionOwner {
     this.suspect = new SuspectConnection(current, sinceMs, clock, silenceMs, (suspect) => this.closeSuspect(suspect));
     this.timer?.cancel();
     current.probes.ping(() => this.onSilenceEnded(current, sinceMs));
-    const delayMs = sinceMs + Math.min(patienceMs, options.silenceMs) - clock.nowMs();
+    // No ping can be answered once the suspect connection is closed, which counts from its last packet.
+    const delayMs = Math.min(sinceMs + patienceMs, current.heardMs + options.silenceMs) - clock.nowMs();
     if (dialing === undefined && delayMs > 0) this.schedule(() => this.dial(), delayMs);
     else if (dialing === undefined) this.dial();
     this.setState('connecting');

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { Prng, RpcError, silentLogger } from '../../../../src/base/index.js';
 import { RpcChannel, RpcServer } from '../../../../src/node/standalone.js';
+import { Dialer } from '../../../../src/rpc/channel/dialer.js';
 import { type ChannelState, defineService, implement, serviceClient, unary } from '../../../../src/rpc/index.js';
 import { createMemoryNetwork, SimulatedClock, testIdentity } from '../../../../src/testing/index.js';
 
@@ -40,6 +41,11 @@ async function withTicket() {
 }
 
 describe('a channel that resumes a session', () => {
+  const { patienceMs } = Dialer.prototype;
+  afterEach(() => {
+    Dialer.prototype.patienceMs = patienceMs;
+  });
+
   it('sends an idempotent call as 0-RTT data, and counts the connection once', async () => {
     const { channel, store, states, run } = await withTicket();
     expect(await run(store.read())).to.equal(true);
@@ -66,6 +72,20 @@ describe('a channel that resumes a session', () => {
     channel.onSilence(clock.nowMs());
     await clock.advance(1_000);
     expect([channel.counters.earlyData, channel.state, channel.isSending]).to.deep.equal([2, 'connecting', false]);
+  });
+
+  it('does not wait for the ping of a slow peer once the silent connection is closed', async () => {
+    Dialer.prototype.patienceMs = () => 4_000;
+    const { clock, channel, run, cut } = await withTicket();
+    await run(channel.ready(1_000));
+    await clock.advance(100);
+    cut();
+    await clock.advance(4_800);
+    channel.onSilence(clock.nowMs());
+    await clock.advance(50);
+    expect(channel.counters.earlyData, 'the ping has time').to.equal(1);
+    await clock.advance(100);
+    expect(channel.counters.earlyData, 'the next handshake has begun').to.equal(2);
   });
 
   it('sends no call on the attempts that follow a failed one, until the peer has answered', async () => {
