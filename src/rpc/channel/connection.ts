@@ -111,7 +111,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     this.options = options;
     this.name = targetName(target);
     this.calls = new CallTable(options.allCalls);
-    this.probes = new DelayProbes(options.clock);
+    this.probes = new DelayProbes(options.clock, this);
     this.timestamps = new TimestampClock(options.clock);
     this.readMs = options.clock.nowMs();
     // Not `LIVENESS_TIMER`: a call must fail as soon as a test's fake time has passed its deadline.
