@@ -114,8 +114,6 @@ export interface ConnectTarget {
   readonly earlyData?: boolean | undefined;
   /** For a bulk port, which may change with each start: the peer's main port, under which the session is stored. @internal */
   readonly mainPort?: number | undefined;
-  /** The RTT, if another connection has measured it. It guides congestion control. @internal */
-  readonly rttMs?: number | undefined;
   /** How long a peer that is known to be slow may stay silent before the fallback probes it over TCP. @internal */
   readonly patienceMs?: number | undefined;
   /** Asked periodically after the handshake timeout. The handshake continues while it returns true. @internal */

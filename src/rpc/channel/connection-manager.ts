@@ -216,7 +216,7 @@ export class ConnectionManager implements ConnectionOwner {
       // Behind a port mapping, the same port of the same host may belong to another node.
       const address = { host: (main.remote ?? target.address).host, port: bulkPort };
       const rttMs = main.connection?.rttMs() ?? 0;
-      this.bulk = this.open(bulkEndpoint, { ...target, id, address, rttMs, mainPort: target.address.port });
+      this.bulk = this.open(bulkEndpoint, { ...target, id, address, mainPort: target.address.port });
       const isBetweenDirectors = this.options.identity.role === 'director' && target.role === 'director';
       this.awaitBulk(this.bulk, Math.max(isBetweenDirectors ? SNAPSHOT_WAIT_MS_MIN : BULK_WAIT_MS_MIN, 2 * rttMs));
     }
