@@ -454,7 +454,7 @@ export class ClusterRuntime {
     return false;
   }
 
-  /** Passes the metadata commands that other directors forward through the keeper of leases. */
+  /** Passes the metadata commands that other directors forward to the store, which answers some without the log. */
   private inboxOf(group: GroupInbox): GroupInbox {
     if (group.id !== METADATA_GROUP) return group;
     return {
@@ -464,7 +464,7 @@ export class ClusterRuntime {
       handoverExplained: (node, note) => group.handoverExplained?.(node, note),
       unreachable: (node) => group.unreachable(node),
       proposeHere: (command, options) =>
-        this.metadata.leases.propose(command, options, (timed) => group.proposeHere(timed, options)),
+        this.metadata.serveForwarded(command, options, (timed) => group.proposeHere(timed, options)),
     };
   }
 

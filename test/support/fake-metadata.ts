@@ -108,7 +108,7 @@ export class FakeMember implements ReplicatedGroup {
     if (leader !== this && leader.isSilent) {
       return await new Promise<Uint8Array>((_, reject) => leader.swallowed.push(reject));
     }
-    if (leader !== this) return leader.store.leases.propose(command, options, async (timed) => leader.append(timed));
+    if (leader !== this) return leader.store.serveForwarded(command, options, async (timed) => leader.append(timed));
     return this.append(command);
   }
 

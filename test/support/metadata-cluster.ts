@@ -167,7 +167,7 @@ export class MetadataCluster {
       ...testMetadataOptions(),
     });
     group.onForwarded = (command, options) =>
-      store.leases.propose(command, options, (timed) => group.propose(timed, options));
+      store.serveForwarded(command, options, (timed) => group.propose(timed, options));
     this.addresses.set(identity.id, formatAddress(address));
     const ending = new AbortController();
     const level = () => this.commandLevel;

@@ -21,7 +21,7 @@ export interface LeaseKeeperDependencies {
 }
 
 /** Proposes a request, and resolves with its encoded reply. */
-type ToLog = (request: Uint8Array) => Promise<Uint8Array>;
+export type ToLog = (request: Uint8Array) => Promise<Uint8Array>;
 
 /** The state of one leadership. */
 interface Term {
@@ -70,10 +70,7 @@ export class LeaseKeeper {
     this.term = undefined;
   }
 
-  /**
-   * Answers a renewal, or passes a request on to the log, with the leader's time if it is a lease command. All
-   * commands that other directors forward must pass through here too.
-   */
+  /** Answers a renewal, or passes a request on to the log, with the leader's time if it is a lease command. */
   propose(request: Uint8Array, options: ProposeOptions | undefined, toLog: ToLog): Promise<Uint8Array> {
     const decoded = leaseRequestOf(request);
     if (decoded === undefined) return toLog(request);

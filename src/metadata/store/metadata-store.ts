@@ -10,8 +10,9 @@ import { decodeReply } from '../protocol/reply-codec.js';
 import { encodeReply } from '../protocol/reply-encoder.js';
 import { asUserRequest, countPuts, hasTime, withTime } from '../protocol/request-bytes.js';
 import type { ReadPolicy } from '../read-policy.js';
+import { isClaimRead } from './claim-read.js';
 import { HistoryCompactor, type HistoryOptions } from './history-compactor.js';
-import { LeaseKeeper, type LeaseKeeperDependencies, leaseRequestOf } from './lease-keeper.js';
+import { LeaseKeeper, type LeaseKeeperDependencies, leaseRequestOf, type ToLog } from './lease-keeper.js';
 import { ReadScheduler } from './read-scheduler.js';
 import { ReplyBudget, type ReplyReader } from './reply-budget.js';
 import { type WriteOptions, WriteWindows } from './write-windows.js';
@@ -70,7 +71,7 @@ export interface AdmittedRequest {
  * compacts the history.
  *
  * A lease command gets the leader's time, whoever proposes it: other directors set `nowMs` to 0, and the leader sets it
- * to its `ClusterTime`, including in forwarded commands ({@link LeaseKeeper.propose}).
+ * to its `ClusterTime`, including in forwarded commands ({@link serveForwarded}).
  */
 export class MetadataStore {
   readonly machine: KvMachine;
@@ -86,6 +87,7 @@ export class MetadataStore {
   private readonly proposeOne = this.submitEncoded.bind(this);
   private readonly proposeList = this.submitAllEncoded.bind(this);
   private readonly isBatching: () => boolean;
+  private readonly allInheritLeases: () => boolean;
   private readonly stopListening: () => void;
   private isLeading = false;
 
@@ -96,6 +98,7 @@ export class MetadataStore {
     this.group = group;
     this.clock = clock;
     this.isBatching = deps.isBatching ?? (() => true);
+    this.allInheritLeases = deps.allInheritLeases ?? (() => true);
     this.reads = new ReadScheduler(clock);
     this.replies = new ReplyBudget(clock);
     this.windows = new WriteWindows(clock, deps.uncommittedBytesMax ?? Number.POSITIVE_INFINITY);
@@ -237,7 +240,18 @@ export class MetadataStore {
    * @throws RpcError `NO_LEADER`, `OVERLOADED`, `DEADLINE`, `CLOSED`
    */
   rangeEncoded(request: Uint8Array, options: UserRangeOptions): Promise<Uint8Array> {
+    const { consistency, timeoutMs } = options;
+    if (!this.isLeading && consistency !== 'eventual' && isClaimRead(request) && this.allInheritLeases()) {
+      return this.group.propose(request, { priority: 'urgent', timeoutMs });
+    }
     return this.read(() => this.machine.rangeEncoded(request), request.length, options);
+  }
+
+  /** Serves a request that another director has forwarded to this one. `toLog` proposes it here. */
+  async serveForwarded(request: Uint8Array, options: ProposeOptions | undefined, toLog: ToLog): Promise<Uint8Array> {
+    if (!isClaimRead(request)) return this.leases.propose(request, options, toLog);
+    await this.group.readBarrier('linearizable', { timeoutMs: options?.timeoutMs });
+    return this.machine.rangeEncoded(request);
   }
 
   /** Watches this member's state; see `KvMachine.watch`. The caller has to cancel the watch. */

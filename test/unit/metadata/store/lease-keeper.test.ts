@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { deferred, RpcError } from '../../../../src/base/index.js';
-import { encodeRequest, type KvCommand, type MetadataStore } from '../../../../src/metadata/index.js';
+import { encodeRequest, type KvCommand, type MetadataStore, singleKey } from '../../../../src/metadata/index.js';
 import { decodeRequest } from '../../../../src/metadata/protocol/command-decoder.js';
 import { AHEAD_MS_MAX } from '../../../../src/metadata/store/lease-deadlines.js';
 import type { Fate } from '../../../support/fake-raft.js';
@@ -74,6 +74,27 @@ describe('leases at the leader', () => {
       cluster.raft.commitMs = 1;
       await expectEndAfter(lease, 1_000);
     });
+  });
+
+  it('keep a lock at a follower that lags, until its key is deleted', async () => {
+    const { group, metadata } = cluster.follower;
+    const lock = await cluster.run(metadata.lock('l', { ttlMs: 1_000 }));
+    group.isLagging = true;
+    await cluster.clock.advance(5_000);
+    expect(lock.isHeld).to.equal(true);
+    expect(logged()).to.not.include('range');
+    await cluster.run(cluster.leader.store.execute({ type: 'delete', range: singleKey(lock.key), returnPrevious: false }));
+    await cluster.clock.advance(500);
+    expect(lock.lost.aborted).to.equal(true);
+  });
+
+  it('confirm the key of a lock without the log while not all directors inherit leases', async () => {
+    cluster.allInheritLeases = false;
+    const lock = await cluster.run(cluster.follower.metadata.lock('l', { ttlMs: 1_000 }));
+    cluster.leader.group.onForwarded = (command, options) => cluster.leader.group.propose(command, options);
+    await cluster.clock.advance(500);
+    expect(lock.isHeld).to.equal(true);
+    expect(logged()).to.include('keepAlive').and.not.include('range');
   });
 
   it('last for a TTL after a renewal that the log has lost', async () => {
