@@ -172,7 +172,7 @@ export class MetadataStore {
     if (replyBytes === 0) {
       // This priority gives renewals a window of their own, and the control lane to the leader.
       const isRenewal = leaseRequestOf(request)?.command.type === 'keepAlive';
-      const writing = isRenewal ? ({ timeoutMs: options.timeoutMs, priority: 'urgent' } as const) : options;
+      const writing = isRenewal ? ({ ...options, priority: 'urgent' } as const) : options;
       this.windows.submit(reader.user, this.proposeOne, request, writing, settle);
       return;
     }
