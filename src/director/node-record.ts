@@ -79,7 +79,11 @@ export class NodeRecordStore {
     const opened = await opening.catch((error: unknown) => {
       throw withRelease(error, this.current);
     });
-    if (this.current.release !== release) await this.write({ release });
+    if (this.current.release === release) return opened;
+    // The version only improves an error message, so a full disk must not prevent the start.
+    await this.write({ release }).catch((error: FlotillaError) => {
+      if (error.code !== 'DISK_FULL') throw error;
+    });
     return opened;
   }
 

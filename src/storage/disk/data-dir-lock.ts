@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { type Clock, FlotillaError, type Random } from '../../base/index.js';
 import { systemClock, systemRandom } from '../../system/index.js';
-import { diskError } from './errors.js';
+import { diskError, isDiskFull } from './errors.js';
 import { createDurably, type FileSystem } from './files/file-system.js';
 import { type KernelLock, probeKernelLock, takeKernelLock } from './kernel-lock.js';
 import { hostOf, type ProcessName, type ProcessTable, systemProcesses } from './lock-holders.js';
@@ -79,16 +79,21 @@ async function lockInKernel(files: FileSystem, clock: Clock): Promise<KernelLock
   throw new FlotillaError('DATA_DIR_LOCKED', `${files.path} is used by ${who}, which is running; stop it first`);
 }
 
-/** Creates `LOCK`, or replaces that of a process that no longer runs. Returns its content. */
+/**
+ * Creates `LOCK`, or replaces that of a process that no longer runs. Returns its content. If the disk has no space for the
+ * file, the kernel lock suffices: a director must start, so that its data can be read and deleted.
+ */
 async function lockByFile(
   files: FileSystem,
   processes: ProcessTable,
   { clock, random }: DataDirLockOptions,
 ): Promise<string> {
   const newNonce = () => Buffer.from(random.bytes(16)).toString('hex');
-  const content = JSON.stringify({ ...(await processes.self()), nonce: newNonce() });
+  const self = await processes.self();
+  const content = JSON.stringify({ ...self, nonce: newNonce() });
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
-    if (await createLockFile(files, content, newNonce())) {
+    const error = await createLockFile(files, content, newNonce());
+    if (error === undefined) {
       // A process that had read the stale lock before this one replaced it may now move the new lock away, and a
       // third process may then create its own. Wait until that would have happened, and check that the lock is still
       // ours.
@@ -97,7 +102,9 @@ async function lockByFile(
       continue;
     }
     const found = await readText(files, LOCK_NAME);
-    if (found === undefined) continue;
+    if (found === undefined && error.code === 'EEXIST') continue;
+    if (found === undefined && self.hasKernelLock === true) return content;
+    if (found === undefined) throw diskError(error, files.path);
     const holder = parseHolder(found);
     // A running process has written its whole lock file. An unreadable one was left by a power failure.
     if (holder !== undefined && (await processes.isRunning(holder))) throw lockedError(files.path, holder);
@@ -106,15 +113,20 @@ async function lockByFile(
   throw lockedError(files.path, undefined);
 }
 
-/** Creates the lock file atomically with its content. Returns false when there is one already. */
-async function createLockFile(files: FileSystem, content: string, nonce: string): Promise<boolean> {
+/** Creates the lock file atomically with its content. Returns the error if there is one already, or the disk is full. */
+async function createLockFile(
+  files: FileSystem,
+  content: string,
+  nonce: string,
+): Promise<NodeJS.ErrnoException | undefined> {
   const draft = `${LOCK_NAME}.${nonce}`;
   try {
     await createDurably(files, draft, Buffer.from(content));
     await files.link(draft, LOCK_NAME);
-    return true;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'EEXIST') return false;
+    return undefined;
+  } catch (thrown) {
+    const error = thrown as NodeJS.ErrnoException;
+    if (error.code === 'EEXIST' || isDiskFull(error)) return error;
     throw diskError(error, files.path);
   } finally {
     await files.remove(draft);

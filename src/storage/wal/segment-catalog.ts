@@ -15,6 +15,10 @@ interface CatalogEntry extends SegmentFile {
 export class SegmentCatalog {
   private readonly segments: CatalogEntry[] = [];
 
+  get length(): number {
+    return this.segments.length;
+  }
+
   add(sequence: number, sizeBytes: number): void {
     this.segments.push({ sequence, sizeBytes, lastIndex: 0 });
   }

@@ -2,7 +2,7 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { Prng, silentLogger } from '../../../src/base/index.js';
+import { FlotillaError, Prng, silentLogger } from '../../../src/base/index.js';
 import { NodeRecordStore } from '../../../src/director/node-record.js';
 import { openDiskStorage } from '../../../src/director/open-storage.js';
 import { type DirectorStorage, volatileStorage } from '../../../src/director/storage.js';
@@ -126,4 +126,20 @@ describe('director: the data directory', () => {
       await rm(dir, { recursive: true });
     }
   });
+});
+
+describe('the record of a director', () => {
+  for (const [code, outcome] of [
+    ['DISK_FULL', 'opened'],
+    ['DISK_FAILED', 'DISK_FAILED'],
+  ] as const) {
+    it(`that cannot store a new version because of ${code} gives: ${outcome}`, async () => {
+      const memory = await NodeRecordStore.read({
+        read: async () => ({ version: 1, node: 'd1', dataId: 'id', addresses: {} }),
+        write: () => Promise.reject(new FlotillaError(code, 'not written')),
+      });
+      const opening = memory!.recordRelease('9.0.0', Promise.resolve('opened'));
+      expect(await opening.catch((error) => error.code)).to.equal(outcome);
+    });
+  }
 });

@@ -56,7 +56,8 @@ export type Appended = (error: FlotillaError | undefined) => void;
  *
  * A full disk is only a transient error. The file of the next segment is allocated by the first write that ends in the
  * second half of the current one. If that fails, the rest of the current segment is the reserve (see `spaceLevel`).
- * When that is used up too, batches wait. The allocation is retried until it succeeds.
+ * Large batches can use that up at once, so it is extended once by a small segment. After that, batches wait. The
+ * allocation is retried until it succeeds.
  */
 export class DiskLogStore implements LogStore {
   private readonly options: DiskLogStoreOptions;
@@ -86,6 +87,9 @@ export class DiskLogStore implements LogStore {
   private isPreparing = false;
   /** Another segment could not be allocated. */
   private full = false;
+  /** The current segment extends the reserve. */
+  private isExtended = false;
+  private nextSegmentBytes: number;
   /** Not even the current segment can be written to, on a copy-on-write file system. */
   private isBlocked = false;
   private failure: FlotillaError | undefined;
@@ -96,6 +100,7 @@ export class DiskLogStore implements LogStore {
     this.options = options;
     this.files = options.files;
     this.segmentBytes = options.segmentBytes;
+    this.nextSegmentBytes = this.bounded(0);
     const { files, clock } = options;
     this.recycled = new RecycledSegments({ files, clock, segmentBytes: this.segmentBytes });
     this.spare = new SpareSegment(files, this.recycled, () => this.isRolling);
@@ -133,6 +138,7 @@ export class DiskLogStore implements LogStore {
       if (last !== undefined) this.file = await reopenSegment(last, recovered, this.options);
       this.catalog = recovered.catalog;
       this.writer = new LogWriter(recovered.start, systemCrc32);
+      this.nextSegmentBytes = this.bounded(2 * this.writer.segmentBytes);
       await this.spare.removeUnfinished();
       await this.recycled.adopt(names);
       if (last === undefined) await this.roll(EMPTY_BATCH);
@@ -312,8 +318,19 @@ export class DiskLogStore implements LogStore {
   private async roll(batch: LogBatch): Promise<void> {
     const writer = this.writer as LogWriter;
     // Filling the file with zeros does not count as progress, so that a leader steps down when it takes too long.
-    await this.spare.prepare(writer.segmentBytesFor(batch, this.nextSegmentBytes));
-    this.setFull(false);
+    try {
+      await this.spare.prepare(writer.segmentBytesFor(batch, this.nextSegmentBytes));
+      this.setFull(false);
+      this.isExtended = false;
+      this.nextSegmentBytes = this.bounded(2 * this.spare.sizeBytes);
+    } catch (error) {
+      if (!isDiskFull(error) || this.isExtended) throw error;
+      // The waiting batches must leave some of the extension to commands, so that data can still be deleted.
+      const waitingBytes = this.queue.toArray().reduce((sum, each) => sum + writer.segmentBytesFor(each.batch, 0), 0);
+      await this.spare.prepare(Math.ceil(waitingBytes / (1 - 1 / RESERVE_DIVISOR)) + this.bounded(0));
+      this.isExtended = true;
+      this.setFull(true);
+    }
     const incarnation = this.options.random.int(2 ** 32);
     const head = writer.roll({ group: this.options.group, incarnation, sizeBytes: this.spare.sizeBytes });
     const before = this.file;
@@ -329,17 +346,19 @@ export class DiskLogStore implements LogStore {
     this.catalog?.add(writer.sequence, writer.segmentBytes);
     await before?.close();
     await markNewestSegment(this.files, writer);
+    if (!this.isExtended) return;
+    this.waitForSpace();
+    this.spaceListeners.emit();
   }
 
   /** Segments double their size up to `segmentBytes`, so that a thousand logs with a few entries each need little space. */
-  private get nextSegmentBytes(): number {
-    const grownBytes = Math.max(FIRST_SEGMENT_BYTES, 2 * (this.writer?.segmentBytes ?? 0));
-    return Math.min(grownBytes, this.segmentBytes);
+  private bounded(sizeBytes: number): number {
+    return Math.min(Math.max(FIRST_SEGMENT_BYTES, Math.floor(sizeBytes)), this.segmentBytes);
   }
 
   /** Allocates the file of the next segment in the background. */
   private prepareSpare(): void {
-    if (this.isPreparing || this.failure !== undefined || this.spare.sizeBytes > 0) return;
+    if (this.isPreparing || this.isRolling || this.failure !== undefined || this.spare.sizeBytes > 0) return;
     this.isPreparing = true;
     // A file that is too small for the waiting batch would report free space although the log stays blocked.
     const batch = this.queue.peekFront()?.batch ?? EMPTY_BATCH;
@@ -358,10 +377,14 @@ export class DiskLogStore implements LogStore {
   private waitForSpace(): void {
     this.setFull(true);
     void this.freeSpace(); // the recycled files were too small or too few, but their space may be enough
+    // No snapshot can release the only segment, so the next one has to fit into the space that there is.
+    if (this.catalog?.length === 1) this.nextSegmentBytes = this.bounded(this.nextSegmentBytes / 2);
     this.retryTimer?.cancel();
     if (this.failure !== undefined) return;
     const retry = () => {
       this.writeChunk();
+      const isIdle = this.chunk === undefined && !this.isRolling && this.queue.length === 0;
+      if (isIdle && !this.isExtended && this.spaceLevel === SPACE_LEVEL.NONE) void this.rollFor(EMPTY_BATCH);
       this.prepareSpare();
       this.pump();
     };

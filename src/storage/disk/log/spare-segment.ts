@@ -2,7 +2,7 @@ import { type Clock, Denque, type Timer } from '../../../base/index.js';
 import type { SegmentFile } from '../../wal/segment-catalog.js';
 import { segmentName, segmentSequence } from '../../wal/segment-header.js';
 import { isDiskFull, isMissing } from '../errors.js';
-import { type DiskFile, type FileSystem, sizeOf, toPromise } from '../files/file-system.js';
+import { createDurably, type DiskFile, type FileSystem, sizeOf, toPromise } from '../files/file-system.js';
 
 /**
  * Prepares the file for the next segment of a log: a recycled segment if there is one, else a new file full of zeros.
@@ -98,9 +98,11 @@ export class SpareSegment {
       // When the log waits, the rest takes one flush instead of dozens. A buffer that is only read occupies no memory.
       await toPromise((done) => file.write(Buffer.alloc(sizeBytes - at), at, done));
       await toPromise((done) => file.sync(done));
+      await createDurably(this.files, HEADROOM_NAME, ZEROS.subarray(0, sizeBytes / HEADROOM_DIVISOR));
     } catch (error) {
       await file.close().catch(ignore);
-      if (isDiskFull(error)) await this.files.remove(SPARE_NAME).catch(ignore);
+      if (isDiskFull(error))
+        for (const name of [SPARE_NAME, HEADROOM_NAME]) await this.files.remove(name).catch(ignore);
       throw error;
     }
     return { file, name: SPARE_NAME, sizeBytes };
@@ -296,6 +298,12 @@ function recycledName(sequence: number): string {
 }
 
 const SPARE_NAME = 'spare.tmp';
+/**
+ * Holds space for a snapshot, without which a log cannot release its segments. A new segment must leave space for this
+ * file, which is removed when the disk is full.
+ */
+const HEADROOM_NAME = 'headroom.tmp';
+const HEADROOM_DIVISOR = 8;
 const ZEROS = Buffer.alloc(1024 * 1024);
 
 const NAME = /^recycled-\d{16}\.tmp$/;

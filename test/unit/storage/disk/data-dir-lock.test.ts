@@ -6,6 +6,7 @@ import { expect } from 'chai';
 import { FlotillaError } from '../../../../src/base/index.js';
 import { DataDirLock, NodeFileSystem, type ProcessName } from '../../../../src/storage/disk/index.js';
 import { systemProcesses } from '../../../../src/storage/disk/lock-holders.js';
+import { systemClock, systemRandom } from '../../../../src/system/index.js';
 import { rejects } from '../../../support/rejects.js';
 import { skip } from '../../../support/skip.js';
 
@@ -42,6 +43,32 @@ describe('storage/disk: data directory lock', () => {
     await writeFile(file, JSON.stringify({ ...self, host: hostname(), hasKernelLock: undefined, ...properties }));
     await utimes(file, new Date(Date.now() - ageMs), new Date(Date.now() - ageMs));
   }
+
+  describe('on a full disk', () => {
+    async function fullDisk(): Promise<NodeFileSystem> {
+      const create = () => Promise.reject(Object.assign(new Error('no space left on device'), { code: 'ENOSPC' }));
+      return Object.assign(await NodeFileSystem.at(directory), { create });
+    }
+
+    it('is held by one at a time, through the kernel', async () => {
+      await leaveLock({ hasKernelLock: true });
+      const lock = await DataDirLock.acquire(await fullDisk());
+      expect((await refusal())?.code).to.equal('DATA_DIR_LOCKED');
+      await lock.release();
+    });
+
+    it('respects a running process without a kernel lock', async () => {
+      await leaveLock({});
+      const error = await DataDirLock.acquire(await fullDisk()).catch((thrown) => thrown);
+      expect(error).to.have.property('code', 'DATA_DIR_LOCKED');
+    });
+
+    it('fails where the kernel has no lock', async () => {
+      const options = { clock: systemClock, random: systemRandom, processes: systemProcesses(directory, false) };
+      const error = await DataDirLock.acquire(await fullDisk(), options).catch((thrown) => thrown);
+      expect(error).to.have.property('code', 'DISK_FULL');
+    });
+  });
 
   it('leaves no file behind', async () => {
     await (await acquire(directory)).release();

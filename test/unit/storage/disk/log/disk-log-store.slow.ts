@@ -121,7 +121,7 @@ describe('storage/disk: log store', () => {
   });
 
   it('does not preallocate a segment before half of the current one is written', async () => {
-    const first = ['0000000000000001.wal', `newest-1-${SEGMENT_BYTES}`];
+    const first = ['0000000000000001.wal', 'headroom.tmp', `newest-1-${SEGMENT_BYTES}`];
     const log = new LogHarness();
     await log.open();
     await log.run(log.store.append(batchOf(entryOf(1, 1, SEGMENT_BYTES / 4))));
@@ -293,7 +293,7 @@ describe('storage/disk: log store', () => {
     await log.open();
     await log.clock.advance(100);
     log.disk.isCopyOnWrite = true;
-    log.disk.capacityBytes = log.disk.usedBytes;
+    log.disk.capacityBytes = 0;
     let acknowledged = 0;
     for (let i = 1; i <= 3; i += 1) log.store.write(batchOf(entryOf(i)), () => (acknowledged += 1));
     await log.clock.advance(3_000);
