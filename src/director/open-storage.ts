@@ -30,7 +30,8 @@ export async function openStorage(
   { segmentBytes }: { readonly segmentBytes: number },
 ): Promise<DirectorStorage> {
   if (dataDir !== undefined) {
-    const directory = (name: string) => NodeFileSystem.at(join(dataDir, name));
+    const directory = (name: string) =>
+      NodeFileSystem.at(join(dataDir, name), name === '' ? '/' : join(dataDir, 'groups'));
     return await openDiskStorage({ directory }, runtime, segmentBytes);
   }
   return volatileStorage(() => ({ store: new MemoryLogStore(), snapshots: new MemorySnapshotStore() }));

@@ -6,8 +6,7 @@ import { promisify } from 'node:util';
 /**
  * Makes the name of a file that was created or renamed survive a power failure, by an fsync of its directory.
  *
- * @param created the first directory that `mkdir` with `recursive` created for the file, if any. The names of new
- * directories need an fsync too.
+ * @param created the first directory on the path that may be new, if any. The names of new directories need an fsync too.
  */
 export async function syncNameOf(file: string, created?: string): Promise<void> {
   for (const path of directoriesOf(file, created)) {
@@ -55,7 +54,9 @@ function directoriesOf(file: string, created = file): string[] {
   }
 }
 
-/** A write-only directory cannot be opened, and some network file systems have no such fsync. The file is complete anyway. */
+/** A directory may be unreadable, and some file systems are read-only or have no such fsync. The file is complete anyway. */
 function ignoreUnsupported(error: unknown): undefined {
-  if (!['EACCES', 'EINVAL', 'ENOTSUP'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
+  if (!UNSUPPORTED.includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
 }
+
+const UNSUPPORTED = ['EACCES', 'EPERM', 'ERR_ACCESS_DENIED', 'EROFS', 'EINVAL', 'ENOTSUP'];

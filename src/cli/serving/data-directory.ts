@@ -1,17 +1,15 @@
 import { mkdirSync } from 'node:fs';
 import { FlotillaError } from '../../base/index.js';
-import { syncNameOfSync } from '../../system/index.js';
 import { systemCode } from '../failure.js';
 
 /**
- * Creates a data directory that only its owner can read, unless it exists.
+ * Creates a data directory that only its owner can read, unless it exists. Opening it makes its name durable.
  *
  * @throws FlotillaError `FILE_UNUSABLE`
  */
 export function makeDataDirectory(dir: string): void {
   try {
-    const created = mkdirSync(dir, { recursive: true, mode: 0o700 });
-    if (created !== undefined) syncNameOfSync(dir, created);
+    mkdirSync(dir, { recursive: true, mode: 0o700 });
   } catch (error) {
     throw new FlotillaError(
       'FILE_UNUSABLE',

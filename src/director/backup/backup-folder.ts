@@ -49,11 +49,11 @@ export class BackupFolder {
     const file = join(path, `flotilla-${shortId(this.options)}-${time}.backup`);
     const partial = `${file}.partial`;
     try {
-      const created = await this.usable(() => mkdir(path, { recursive: true, mode: 0o700 }));
+      await this.usable(() => mkdir(path, { recursive: true, mode: 0o700 }));
       const sizeBytes = await this.fill(partial, chunks);
       const { revision } = await checkBackup(fileSource(partial, sizeBytes, clock), systemCrc32);
       await this.usable(() => rename(partial, file));
-      await this.usable(() => syncNameOf(file, created));
+      await this.usable(() => syncNameOf(file, '/'));
       return { file, sizeBytes, revision };
     } catch (error) {
       await rm(partial, { force: true }).catch(() => undefined);

@@ -42,10 +42,13 @@ export class ReadOnlyDirectory implements ReadableDirectory {
  * implements `fdatasync` as `F_FULLFSYNC`, which flushes it. On Windows it calls `FlushFileBuffers`.
  */
 export class NodeFileSystem extends ReadOnlyDirectory implements FileSystem {
-  /** Creates the directory durably if it does not exist, with access for its owner only. */
-  static async at(path: string): Promise<NodeFileSystem> {
-    const created = await mkdir(path, { recursive: true, mode: 0o700 });
-    if (created !== undefined) await syncNameOf(path, created);
+  /**
+   * Creates the directory if it does not exist, with access for its owner only. Makes its path durable, from the directory
+   * `top` on, even if it exists: the process that created it may have crashed before its fsync.
+   */
+  static async at(path: string, top = '/'): Promise<NodeFileSystem> {
+    await mkdir(path, { recursive: true, mode: 0o700 });
+    await syncNameOf(path, top);
     return new NodeFileSystem(path);
   }
 

@@ -1,11 +1,16 @@
 import fs, { constants, existsSync, fstatSync } from 'node:fs';
-import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
+import { silentLogger } from '../../../../src/base/index.js';
+import { openStorage } from '../../../../src/director/open-storage.js';
+import type { NodeRuntime } from '../../../../src/node/index.js';
+import type { GroupId } from '../../../../src/raft/index.js';
 import { toPromise } from '../../../../src/storage/disk/files/file-system.js';
 import { NodeFileSystem, repairLog } from '../../../../src/storage/disk/index.js';
+import { systemClock, systemRandom } from '../../../../src/system/index.js';
 import { addGroup, flip, segmentOf } from './inspection/data-dir.js';
 
 /** Windows has no fsync for directories. */
@@ -77,13 +82,20 @@ describe('storage/disk: durability on real files', () => {
     expect(syncs).to.equal(0);
   });
 
-  it('the names of new directories are durable', async () => {
-    const synced: number[] = [];
-    spyOn('fsync', async (fd) => synced.push(fstatSync(fd).ino));
-    await NodeFileSystem.at(join(dir, 'groups', '0', 'log'));
-    const parents = [await inodeOf(), await inodeOf('groups'), await inodeOf('groups', '0')];
-    expect(synced).to.have.members(SYNCS_DIRECTORIES ? parents : []);
-  });
+  for (const existing of ['', 'a/data/groups/0/log']) {
+    it(`the path of a log is made durable if ${existing === '' ? 'it is new' : 'a crashed process created it'}`, async () => {
+      await mkdir(join(dir, existing), { recursive: true });
+      const synced: number[] = [];
+      spyOn('fsync', async (fd) => synced.push(fstatSync(fd).ino));
+      const runtime = { clock: systemClock, random: systemRandom, logger: silentLogger } as NodeRuntime;
+      const storage = await openStorage(join(dir, 'a', 'data'), runtime, { segmentBytes: 65_536 });
+      await storage.group(0 as GroupId);
+      await storage.close();
+      const paths = ['', 'a', 'a/data', 'a/data/groups', 'a/data/groups/0'];
+      const parents = await Promise.all(paths.map((path) => inodeOf(path)));
+      expect(parents.filter((inode) => synced.includes(inode))).to.deep.equal(SYNCS_DIRECTORIES ? parents : []);
+    });
+  }
 
   it('repair makes the move of node.json durable before it moves the logs, and then theirs', async () => {
     await addGroup(dir);
