@@ -1,6 +1,7 @@
 import { chainExpiry, type LoopMeter, processHealth } from '../base/index.js';
 import { countersOf, durations, type Metric, type Sample, single } from '../observability/index.js';
 import type { MethodLatency } from '../rpc/index.js';
+import { droppedLines } from '../system/index.js';
 import type { BufferBudget, NodeEndpoint, TrafficClass } from '../transport/index.js';
 import type { NodeRuntime } from './runtime.js';
 import { VERSION } from './version.js';
@@ -17,6 +18,7 @@ export function commonMetrics(runtime: NodeRuntime, role: string): Metric[] {
     ...certificateMetrics(endpoint),
     ...loopMetrics(loop, clock.nowMs()),
     single('gauge', 'cpu_starvation_factor', STARVATION_HELP, processHealth(clock).starvationFactor),
+    single('counter', 'log_dropped_lines_total', 'Output lines that were not read in time.', droppedLines.total),
     ...bufferMetrics(runtime.buffers),
     ...transportMetrics(endpoint),
     ...endpointMetrics(endpoint, bulkEndpoint),

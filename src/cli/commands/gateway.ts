@@ -15,7 +15,7 @@ import {
 } from '../../base/index.js';
 import type { ClusterClient } from '../../client/index.js';
 import type { GatewayOptions } from '../../http/index.js';
-import { listenOn, systemClock } from '../../system/index.js';
+import { bufferAllOutput, listenOn, systemClock } from '../../system/index.js';
 import { addLocation } from '../../worker/index.js';
 import { withClient } from '../connect-client.js';
 import { CommandFailure, EXIT_OK, type Finish, UsageError } from '../failure.js';
@@ -65,6 +65,7 @@ async function runGateway(names: readonly string[], flags: GatewayFlags): Promis
   const { createGateway, SERVER_OPTIONS, toNodeListener } = await import('../../http/index.js');
   // Other commands default to the operator certificate, which has more permissions than a public server should hold.
   const id = flags.as ?? 'gateway';
+  bufferAllOutput();
   const logger = createLogger({ level: flags.logLevel, base: { role: 'gateway', id } });
   return await withClient({ ...flags, as: id }, { logger }, async (client) => {
     const given = await loadOptions(flags.options, client);

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { type Command, Option } from 'commander';
 import { formatAddress, messageOf, parseAddress } from '../../base/index.js';
 import { initCertificates } from '../../certs/index.js';
+import { bufferAllOutput } from '../../system/index.js';
 import { grantCommand, grantToWorkers, requiredPermissions } from '../../worker/index.js';
 import { withAdmin } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK, EXIT_USAGE, errorLine, type Finish, UsageError } from '../failure.js';
@@ -18,7 +19,7 @@ import {
   optionsOf,
   type ServingFlags,
 } from '../input/shared-options.js';
-import { print, printError, serveWithoutReader } from '../output/print.js';
+import { print, printError } from '../output/print.js';
 import { loadServices } from '../serving/load-services.js';
 import { type Ready, readyLine } from '../serving/ready-line.js';
 import { parentRequest, StopRequest } from '../serving/stop-request.js';
@@ -94,7 +95,7 @@ async function runUp(flags: UpFlags): Promise<number> {
   if (flags.watch && modules.length === 0) throw new UsageError('--watch needs --service FILE');
   if (flags.inspect !== undefined && flags.workers === 0) throw new UsageError('--inspect needs at least 1 worker');
   const watcher = flags.watch ? new SourceWatcher(modules) : undefined;
-  serveWithoutReader();
+  bufferAllOutput();
   // Mistakes in the options or the service file are reported here once, instead of by every process.
   optionsOf(flags);
   directorHttpOption(flags);

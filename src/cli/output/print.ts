@@ -45,21 +45,9 @@ export async function flushOutput(): Promise<void> {
   );
 }
 
-let endsWithoutReader = true;
-
-/**
- * Exits when stdout or stderr is closed, as in `flotilla members | head -1`, unless {@link serveWithoutReader} has been
- * called.
- */
+/** Exits when stdout or stderr is closed, as in `flotilla members | head -1`. After `bufferAllOutput`, they report no errors. */
 export function watchOutput(): void {
   for (const stream of [process.stdout, process.stderr]) {
-    stream.on('error', (error: NodeJS.ErrnoException) => {
-      if (endsWithoutReader) process.exit(error.code === 'EPIPE' ? 0 : 1);
-    });
+    stream.on('error', (error: NodeJS.ErrnoException) => process.exit(error.code === 'EPIPE' ? 0 : 1));
   }
-}
-
-/** Keeps this process running when its output is closed. Nodes call it, because they must keep serving. */
-export function serveWithoutReader(): void {
-  endsWithoutReader = false;
 }

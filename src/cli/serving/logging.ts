@@ -2,7 +2,7 @@ import { appendFile } from 'node:fs/promises';
 import { type LoggerOptions, pino, stdSerializers, stdTimeFunctions } from 'pino';
 import { escapeLines, guardedLogger, type Logger } from '../../base/index.js';
 import type { AuditEntry } from '../../node/index.js';
-import { type LogLevel, standardLogger } from '../../system/index.js';
+import { droppedLines, type LogLevel, standardLogger, writeToStderr } from '../../system/index.js';
 
 export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;
 
@@ -23,6 +23,7 @@ export interface SwitchableLogger extends Logger {
 /** Creates a logger that writes to stderr: readable lines on a terminal, one JSON object per line elsewhere. */
 export function createLogger(options: LogOptions): SwitchableLogger {
   const usual = loggerAt(options);
+  droppedLines.report = (count) => usual.error({ count }, 'lines were dropped: the output was not read');
   let current = usual;
   let isRedirected = false;
   return {
@@ -68,8 +69,7 @@ function loggerAt({ level, base }: LogOptions): Logger {
     const who = [base.role, base.id].filter((part) => part !== undefined).join(' ');
     return guardedLogger(standardLogger({ level: STANDARD_LEVELS[level] ?? (level as LogLevel), who: () => who }));
   }
-  // Synchronous writes, so that the last lines before the process ends are not lost.
-  return guardedLogger(pino(options, pino.destination({ fd: 2, sync: true })));
+  return guardedLogger(pino(options, { write: writeToStderr }));
 }
 
 /**

@@ -1,9 +1,9 @@
 import { setTimeout } from 'node:timers/promises';
 import { type FlotillaError, formatAddress, type Logger, type SocketAddress } from '../../base/index.js';
-import { startWatchdog } from '../../system/index.js';
+import { bufferAllOutput, startWatchdog } from '../../system/index.js';
 import { EXIT_OK } from '../failure.js';
 import type { ServingFlags } from '../input/shared-options.js';
-import { print, serveWithoutReader } from '../output/print.js';
+import { print } from '../output/print.js';
 import type { SwitchableLogger } from './logging.js';
 import { readyLine } from './ready-line.js';
 import { parentRequest, StopRequest } from './stop-request.js';
@@ -40,7 +40,7 @@ export interface ServeOptions<Node extends ServingNode> {
  */
 export async function serveNode<Node extends ServingNode>(options: ServeOptions<Node>): Promise<number> {
   const { flags, logger } = options;
-  serveWithoutReader();
+  bufferAllOutput();
   switchLevelOnSignal(logger);
   if (flags.watchdog > 0) {
     const onFailure = (error: Error): void =>

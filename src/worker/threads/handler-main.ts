@@ -12,7 +12,7 @@ import {
   RootContext,
   type UntypedHandler,
 } from '../../rpc/index.js';
-import { systemClock } from '../../system/index.js';
+import { bufferAllOutput, systemClock } from '../../system/index.js';
 import { UnreadyCauses } from '../readiness/causes.js';
 import { ReadinessMonitor } from '../readiness/monitor.js';
 import { isReadiness } from '../readiness/readiness.js';
@@ -23,7 +23,7 @@ import { importModule } from './import-module.js';
 import { exportedImplementations, isThreaded, RUNNER_MODULE } from './in-threads.js';
 import { inspectRunner } from './inspector-line.js';
 import { type CallStart, handlerKind, type Implemented, type ToRunner, type Uncaught } from './messages.js';
-import { makeOutputSynchronous, outputWritten } from './output.js';
+import { outputWritten } from './output.js';
 import type { KillScope } from './process-tree.js';
 import { setUpRunner } from './setup-module.js';
 import { hasTeardowns, runTeardowns } from './teardown.js';
@@ -43,8 +43,9 @@ let uncaught: Uncaught | undefined;
 let tasks = 1;
 let isExiting = false;
 let readiness: ReadinessMonitor | undefined;
-const exit = isMainThread ? exitProcess : prepareThreadExit(workerData, () => tasks > 0);
+const exit = isMainThread ? () => process.exit() : prepareThreadExit(workerData, () => tasks > 0);
 
+bufferAllOutput();
 // Removed, because the application's module may parse the arguments.
 const [reportPath] = isMainThread ? process.argv.splice(4, 1) : [];
 if (reportPath !== undefined) reportFatalErrorsTo(reportPath);
@@ -180,11 +181,6 @@ async function shutDown(): Promise<void> {
   link.post(['step', 'output']);
   await outputWritten();
   link.post(['step', 'exit']);
-}
-
-function exitProcess(): void {
-  makeOutputSynchronous();
-  process.exit();
 }
 
 function crash(error: unknown, origin: Uncaught['origin'] = 'uncaughtException'): void {
