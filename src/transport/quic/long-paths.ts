@@ -12,26 +12,32 @@ export function longPathsOf(clock: Clock): LongPaths {
  * one low value proves that a path is short.
  */
 export class LongPaths {
-  /** Least recently seen first. */
-  private readonly hosts = new Map<string, { readonly isLong: boolean; readonly seenMs: number }>();
+  /** Whether the path to a host is long, in two generations. A host moves to the current one whenever it is recorded. */
+  private current = new Map<string, boolean>();
+  private previous = new Map<string, boolean>();
+  private generationEndMs = 0;
 
   has(host: string): boolean {
-    return this.hosts.get(host)?.isLong === true;
+    return this.isLong(host) === true;
   }
 
-  /** @param rttMs a call into quiche, which is saved once the path is known to be short */
+  /** @param rttMs reads the RTT from quiche, which is unnecessary once the path is known to be short */
   record(host: string, rttMs: () => number, nowMs: number): void {
-    for (const [other, { seenMs }] of this.hosts) {
-      if (nowMs - seenMs < FORGET_MS) break;
-      this.hosts.delete(other);
+    if (nowMs >= this.generationEndMs || this.current.size >= GENERATION_HOSTS_MAX) {
+      this.previous = this.current;
+      this.current = new Map();
+      this.generationEndMs = nowMs + GENERATION_MS;
     }
-    const isLong = this.hosts.get(host)?.isLong !== false && rttMs() >= LONG_RTT_MS;
-    this.hosts.delete(host);
-    this.hosts.set(host, { isLong, seenMs: nowMs });
+    this.current.set(host, this.isLong(host) !== false && rttMs() >= LONG_RTT_MS);
+  }
+
+  private isLong(host: string): boolean | undefined {
+    return this.current.get(host) ?? this.previous.get(host);
   }
 }
 
 const records = new WeakMap<Clock, LongPaths>();
 const LONG_RTT_MS = 10;
-/** A host is forgotten this long after its last connection. */
-const FORGET_MS = 600_000;
+const GENERATION_MS = 600_000;
+/** Twice the default of `transport.connectionsMax`, so that no connected host is forgotten. */
+const GENERATION_HOSTS_MAX = 65_536;

@@ -17,12 +17,19 @@ describe('LongPaths', () => {
     });
   }
 
-  it('forgets a host ten minutes after its last connection', () => {
+  it('forgets a host 10 to 20 minutes after its last connection', () => {
     const paths = new LongPaths();
     for (const host of ['10.0.0.1', '10.0.0.2']) paths.record(host, () => 50, 0);
-    paths.record('10.0.0.1', () => 50, 599_999);
+    paths.record('10.0.0.1', () => 50, 600_000);
     expect(paths.has('10.0.0.2')).to.equal(true);
-    paths.record('10.0.0.3', () => 50, 600_000);
+    paths.record('10.0.0.3', () => 50, 1_200_000);
     expect([paths.has('10.0.0.1'), paths.has('10.0.0.2')]).to.deep.equal([true, false]);
+  });
+
+  it('forgets a host among too many others, unless it is still connected', () => {
+    const paths = new LongPaths();
+    paths.record('gone', () => 50, 0);
+    for (let host = 0; host < 140_000; host += 1) paths.record(host % 10_000 ? `${host}` : 'connected', () => 50, 0);
+    expect([paths.has('connected'), paths.has('gone')]).to.deep.equal([true, false]);
   });
 });
