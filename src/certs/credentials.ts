@@ -89,17 +89,18 @@ function pathProblem(credentials: ParsedCredentials, role: NodeRole): string | u
   const { chain, authorities, names } = credentials;
   const path = pathOf(credentials);
   const needed: ExtendedKeyUsage[] = role === 'client' ? ['clientAuth'] : ['clientAuth', 'serverAuth'];
+  const isTrusted = (certificate: X509Certificate): boolean => isRoot(certificate) || authorities.includes(certificate);
   for (const certificate of path) {
     const name = certificate === chain[0] ? names.cert : `the issuer ${quoted(certificate.subject)} of ${names.cert}`;
     if (certificate.raw.includes(PRIME_FIELD)) {
       return `${name} has a key with explicit curve parameters; create a new one with \`-pkeyopt ec_param_enc:named_curve\``;
     }
-    // BoringSSL ignores the extended key usage of a root.
-    const usage = needed.find((each) => allows(chain[0], each) && !allows(certificate, each) && !isRoot(certificate));
-    if (usage !== undefined)
+    // BoringSSL ignores the extended key usage of a trusted CA, so QUIC works with any.
+    const usage = needed.find((each) => allows(chain[0], each) && !allows(certificate, each));
+    if (usage !== undefined && !isTrusted(certificate))
       return `${name} lacks the extended key usage ${usage}, which a ${role} needs; use another CA`;
   }
-  const count = path.findLastIndex((certificate) => !isRoot(certificate) && !authorities.includes(certificate));
+  const count = path.findLastIndex((certificate) => !isTrusted(certificate));
   if (count <= LIMITS.intermediatesMax) return undefined;
   return `${names.cert} has ${count} intermediates, but peers read ${LIMITS.intermediatesMax}; add the upper ones to ${names.ca} on all nodes`;
 }

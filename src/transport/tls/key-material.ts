@@ -108,7 +108,7 @@ export async function loadTlsMaterial(options: TlsOptions, clock: Clock, previou
   const usage = usageProblems(credentials, identity.role);
   const trustProblem = chainProblem(credentials, certificateDateMs(clock));
   const canServe = identity.role !== 'client' && usage.asServer === undefined;
-  if (usage.asClient !== undefined && !canServe) throw invalid(usage.asClient);
+  if (previous === undefined && usage.asClient !== undefined && !canServe) throw invalid(usage.asClient);
   if (previous !== undefined && (source.cert !== previous.source.cert || source.key !== previous.source.key)) {
     rejectNewProblems({ usage, trustProblem }, previous);
   }

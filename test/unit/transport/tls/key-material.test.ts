@@ -72,10 +72,20 @@ describe('the chain of a node', () => {
     });
   }
 
+  it('does not prevent the removal of its own CAs', async () => {
+    const pem = await pemOf(plain(6), {}, 2);
+    const files = { ...pem, cert: (await loadTlsMaterial(pem, systemClock)).cert };
+    const previous = await loadTlsMaterial(files, systemClock);
+    const { pem: ca } = await authority('Other');
+    const reloaded = await loadTlsMaterial({ ...files, ca }, systemClock, previous);
+    expect(reloaded.authorities).to.have.length(1);
+  });
+
   for (const [name, make] of [
     ['4 intermediates', () => pemOf(plain(5))],
     ['5 intermediates, of which one is in the CA file', () => pemOf(plain(6), {}, 2)],
     ['a root for servers', () => pemOf([FOR_SERVERS])],
+    ['an intermediate for servers in the CA file', () => pemOf([{}, FOR_SERVERS], {}, 2)],
     ['a client below an intermediate for clients', () => pemOf([{}, FOR_CLIENTS], { role: 'client' })],
     ['a server below an intermediate for servers', () => pemOf([{}, FOR_SERVERS], { usages: ['serverAuth'] })],
   ] as const) {
