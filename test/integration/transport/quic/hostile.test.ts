@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { expect } from 'chai';
 import { LIMITS, Prng } from '../../../../src/base/index.js';
 import type { QuicEndpoint } from '../../../../src/transport/quic/index.js';
+import { parseLongHeader } from '../../../../src/transport/quic/socket/long-header.js';
 import { RawClient, RawPeer } from './raw-peer.js';
 import { ca, closeEndpoints, connect, echo, endpoint, heldClock, listenEcho, pause, pemFor, until } from './support.js';
 
@@ -146,6 +147,21 @@ describe('hostile datagrams', () => {
     expect(peer.receivedBytes).to.be.above(0);
     expect(peer.receivedBytes).to.be.at.most(3 * initial.length);
     expect(server.counters.bytesSent).to.equal(peer.receivedBytes);
+  });
+
+  it('do not lift the anti-amplification limit with a Handshake packet that cannot be decrypted', async () => {
+    const hosts = Array.from({ length: 240 }, (_, index) => `host-${1_000 + index}.cluster.example`);
+    const { certPem: cert, keyPem: key } = await ca.issue({ role: 'worker', id: 'w1', hosts });
+    const tls = { ca: ca.certPem, cert, key };
+    const server = await endpoint('worker', 'w1', { tls, transport: { handshakeTimeoutMs: 500 } });
+    listenEcho(server);
+    const initial = await firstFlight(server);
+    const { dcid, scid } = parseLongHeader(initial)!;
+    const header = [0xe0, 0, 0, 0, 1, dcid.length, ...dcid, scid.length, ...scid, 40];
+    const handshake = Buffer.concat([Buffer.from(header), randomBytes(40)]);
+    for (const datagram of [initial, handshake]) await peer.send(datagram, server.address);
+    await until('the refusal of the silent client', () => server.counters.handshakesFailed === 1);
+    expect(server.counters.bytesSent).to.be.within(1, 3 * (initial.length + handshake.length));
   });
 
   it('made by mutating real ones never stop the server from serving others', async () => {
