@@ -227,6 +227,7 @@ step_addon() {
     test/process/package/*.engine.ts test/process/network/{fallback,paths}.full.ts test/integration/transport/quic/certificate-forms.full.ts
   run_tests "${RUNNER[@]}" --engine addon --grep @engine test/process/attack/attacks.full.ts
   take_sample
+  SEED=$seed run_tests "${RUNNER[@]}" --engine addon test/integration/transport/quic/gigabytes.full.ts
   SEED=$seed run_tests "${RUNNER[@]}" --engine addon --grep 'over QUIC' test/process/workload/variants.full.ts
 }
 
