@@ -108,6 +108,8 @@ export const LIMITS = {
   quicStreamsToReplace: 3_000,
   /** Further streams that it carries until its replacement is ready. */
   quicStreamsSpare: 1_000,
+  /** Replaced connections to a peer that long-lived streams keep open. With this many, `quicStreamsToReplace` is suspended. */
+  retiredConnectionsMax: 64,
   /** Bytes of incomplete frames per connection. Further calls get `OVERLOADED`. */
   reassemblyBytesMax: 128 * MiB,
   /** Length of an error message. Longer ones are truncated with `…`. */

@@ -1,5 +1,6 @@
 import {
   CLOSE_CODES,
+  LIMITS,
   processHealth,
   showsConnectionLimit,
   showsSlowPeer,
@@ -91,7 +92,7 @@ export class ConnectionManager implements ConnectionOwner {
   private bulk: ClientConnection | undefined;
   /** Why the bulk port could not be reached. While this is set, bulk streams use the main connection. */
   private bulkFailure: CloseReason | undefined;
-  /** A working bulk connection that was retired. The next one takes no calls before its hello, because the peer may still reject it. */
+  /** The previous bulk connection. While this is set, the next one takes no calls before its hello, because the peer may reject it. */
   private retiredBulk: ClientConnection | undefined;
   /** The bulk connection on which nothing has arrived in time. Calls do not wait for its handshake. */
   private overdueBulk: ClientConnection | undefined;
@@ -122,6 +123,10 @@ export class ConnectionManager implements ConnectionOwner {
     return count;
   }
 
+  get mayRetireAnother(): boolean {
+    return this.retiring.size < LIMITS.retiredConnectionsMax;
+  }
+
   /**
    * Returns the connection for a new call. If the current one may have expired or is untrusted, the call has to wait for its
    * replacement. In-flight calls stay on it.
@@ -133,7 +138,7 @@ export class ConnectionManager implements ConnectionOwner {
     return undefined;
   }
 
-  /** Whether a new stream waits for the replacement of a connection that has none left. It does so only for the first attempt. */
+  /** Whether a new stream must wait, because the connection has none left and the first attempt to replace it is in progress. */
   awaitsReplacement(connection: ClientConnection): boolean {
     return connection.streamCallsLeft <= 0 && this.dialing !== undefined && this.attempt === 0;
   }
@@ -471,11 +476,12 @@ export class ConnectionManager implements ConnectionOwner {
     this.retire(current);
   }
 
-  /** The next call that needs a bulk connection opens one. */
+  /** A connection that has used up its streams is replaced immediately, and any other when a call needs it. */
   private retireBulk(bulk: ClientConnection): void {
     this.bulk = undefined;
     this.retiredBulk = bulk;
     this.retire(bulk);
+    if (bulk.hasSpareStream && this.current !== undefined) this.bulkConnection(this.current);
     // Calls may be waiting for its hello.
     if (bulk.ack === undefined) this.listener.onBulkSettled();
   }

@@ -92,6 +92,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   /** The server's open streams by method, from its STREAMS frames. */
   private readonly peerStreams = new Map<string, number>();
   private ageTimer: Timer | undefined;
+  private closeTimer: Timer | undefined;
   private isOld = false;
   /** Whether this side's hello has named a cluster. */
   private hasNamedCluster = false;
@@ -136,16 +137,16 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     return this.mayHaveExpired || this.connection?.standing === 'untrusted';
   }
 
-  /** How many more calls it should carry on their own streams. Those of replies do not count, because they stay below 1 GiB. */
+  /** How many more streams it can open before quiche 0.18 could stall one. The server's streams are too short for that. */
   get streamCallsLeft(): number {
     if (this.protocol === 'tcp') return Number.POSITIVE_INFINITY;
     return LIMITS.quicStreamsToReplace + LIMITS.quicStreamsSpare - this.streamCalls;
   }
 
-  /** Whether it can carry a call on a spare stream, although it is retired. Without a call, it is already about to close. */
+  /** Whether it is due for replacement because of its streams, and can carry another one meanwhile. */
   get hasSpareStream(): boolean {
     const left = this.streamCallsLeft;
-    return left > 0 && left <= LIMITS.quicStreamsSpare && this.calls.size > 0 && !this.takesNoCalls;
+    return left > 0 && left <= LIMITS.quicStreamsSpare && this.state === 'open' && !this.takesNoCalls;
   }
 
   get remote(): SocketAddress | undefined {
@@ -283,8 +284,10 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
   /** Adds a call that has its own stream. Returns its id, or -1 when all ids are in use. */
   addCall(call: InFlightCall): number {
     const id = this.calls.add(call);
-    const isAtLimit = ++this.streamCalls === this.options.connectionStreamsMax;
-    if (isAtLimit || this.streamCallsLeft === LIMITS.quicStreamsSpare) this.onWornOut();
+    this.closeTimer?.cancel();
+    this.streamCalls += 1;
+    const hasFewStreamsLeft = this.streamCallsLeft <= LIMITS.quicStreamsSpare && this.owner.mayRetireAnother;
+    if (hasFewStreamsLeft || this.streamCalls === this.options.connectionStreamsMax) this.onWornOut();
     if (id >= 0 && call.deadlineMs !== Number.POSITIVE_INFINITY) {
       this.deadlines.fireBy(this.calls.earliestMs);
     }
@@ -313,9 +316,10 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     }
   }
 
-  /** Closes after a short delay. The last call may just have been cancelled, and the peer should be notified first. */
+  /** Closes shortly, unless a stream opens first. The last call may just have been cancelled, and the peer must be notified. */
   closeSoon(code: number, reason: string): void {
-    this.options.clock.setTimer(CLOSE_DELAY_MS, () => this.close(code, reason), { unref: true });
+    this.closeTimer?.cancel();
+    this.closeTimer = this.options.clock.setTimer(CLOSE_DELAY_MS, () => this.close(code, reason), { unref: true });
   }
 
   // Methods of ConnectionHandler
@@ -597,6 +601,8 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
 /** What a connection reports to its owner. */
 export interface ConnectionOwner {
   readonly dialer: Dialer;
+  /** Whether few enough replaced connections are open. Each long-lived stream can keep one. */
+  readonly mayRetireAnother: boolean;
   /** Calls can be sent. Called again with `early` false when 0-RTT data was possible before. */
   onReady(connection: ClientConnection, early: boolean): void;
   onHello(connection: ClientConnection, ack: HelloAck): void;

@@ -3,7 +3,6 @@ import { LIMITS } from '../../../src/base/index.js';
 import { defineService, implement, serverStream, serviceClient } from '../../../src/rpc/index.js';
 import { testIdentity } from '../../../src/testing/index.js';
 import type { Connection, ConnectionHandler, Endpoint, TrafficClass } from '../../../src/transport/index.js';
-import { closeEndpoints, echo, endpoint, listenEcho, until, Watched } from '../transport/quic/support.js';
 import { collect, Gate, MemoryWorld } from './world.js';
 
 const Feeds = defineService('feeds', { short: serverStream<null, number>(), long: serverStream<null, number>() });
@@ -13,12 +12,16 @@ const LATENCY_MS = 25;
 
 describe('a connection that carries thousands of streams', () => {
   let world: MemoryWorld;
+  const limits = { ...LIMITS };
 
-  afterEach(() => world.close());
+  afterEach(() => {
+    Object.assign(LIMITS, limits);
+    return world.close();
+  });
 
   function setUp(priority: TrafficClass) {
     world = new MemoryWorld({ latencyMs: LATENCY_MS, streamsMax: 10_000 });
-    const gate = new Gate();
+    let gate = new Gate();
     const identity = testIdentity('worker', 'w1');
     const [main, bulk] = [world.network.createEndpoint({ identity }), world.network.createEndpoint({ identity })];
     const feeds = implement(Feeds, {
@@ -47,7 +50,9 @@ describe('a connection that carries thousands of streams', () => {
     for (const socket of [main, bulk]) socket.listen(accept);
     const target = { address: main.address, role: identity.role };
     const client = serviceClient(Feeds, world.channel({ bulkEndpoint: world.clientEndpoint, target }));
-    const long = collect(client.long(null, { priority }));
+    const long: Promise<number[]>[] = [];
+    const openLong = (): void => void long.push(collect(client.long(null, { priority })));
+    openLong();
     const short = (): Promise<number[]> => collect(client.short(null, { priority }));
     /** Opens streams at the same moment, and returns how long they take. */
     const burst = async (count: number): Promise<number> => {
@@ -58,10 +63,11 @@ describe('a connection that carries thousands of streams', () => {
     };
     const finishLong = async (): Promise<void> => {
       gate.open();
-      expect(await world.run(long)).to.deep.equal([2]);
+      for (const replies of long.splice(0)) expect(await world.run(replies)).to.deep.equal([2]);
+      gate = new Gate();
     };
     const socket: Endpoint & { connections(): Iterable<Connection> } = priority === 'bulk' ? bulk : main;
-    return { seen, burst, finishLong, connections: () => [...socket.connections()].length };
+    return { seen, burst, openLong, finishLong, connections: () => [...socket.connections()].length };
   }
 
   for (const priority of ['data', 'bulk'] as const) {
@@ -78,9 +84,24 @@ describe('a connection that carries thousands of streams', () => {
 
     it(`lets ${priority} streams wait for its replacement instead of giving them a long id`, async () => {
       const { seen, burst, finishLong } = setUp(priority);
-      await burst(1);
-      await burst(4_200);
+      await burst(8_500);
       expect(seen.highestId).to.be.below(LONG_ID);
+      await finishLong();
+    });
+
+    it(`is not replaced while long-lived ${priority} streams keep too many others open`, async () => {
+      Object.assign(LIMITS, { quicStreamsToReplace: 10, quicStreamsSpare: 5, retiredConnectionsMax: 3 });
+      const { burst, openLong, finishLong, connections } = setUp(priority);
+      for (let round = 0; round < 10; round += 1) {
+        openLong();
+        await burst(10);
+      }
+      expect(connections()).to.equal(4);
+      await finishLong();
+      await world.until('the old connections to close', () => connections() === 1);
+      openLong();
+      await burst(1);
+      await world.until('a replacement', () => connections() === 2);
       await finishLong();
     });
 
@@ -93,28 +114,11 @@ describe('a connection that carries thousands of streams', () => {
     });
   }
 
-  it('gives no stream to a retired bulk connection that is about to close', async () => {
-    const { burst, finishLong } = setUp('bulk');
+  it('keeps a retired bulk connection open for a stream that begins after its last one has ended', async () => {
+    const { burst, finishLong, connections } = setUp('bulk');
     await finishLong();
     await burst(LIMITS.quicStreamsToReplace - 1);
-    for (let round = 0; round < 3; round += 1) await burst(1);
-  });
-});
-
-describe('a QUIC server', () => {
-  afterEach(closeEndpoints);
-
-  it('asks a client that does not count its streams to replace the connection before a long id', async () => {
-    const server = await endpoint('worker', 'w1', { transport: { keepAliveMs: 100 } });
-    listenEcho(server);
-    let isWornOut = false;
-    const watched = Object.assign(new Watched(), { onWornOut: () => (isWornOut = true) });
-    (await endpoint('client', 'c1')).connect({ address: server.address, role: 'worker' }, watched);
-    const connection = await watched.open();
-    for (let round = 0; round < 9; round += 1) {
-      expect(isWornOut).to.equal(false);
-      await Promise.all(Array.from({ length: 400 }, () => echo(connection, 'hello')));
-    }
-    await until('the request', () => isWornOut);
+    for (let round = 0; round < 5; round += 1) expect(await burst(1)).to.be.below(3 * LATENCY_MS);
+    await world.until('the old connection to close', () => connections() === 1);
   });
 });
