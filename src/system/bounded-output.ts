@@ -36,22 +36,29 @@ export function isOutputBehind(): boolean {
 
 /**
  * Writes synchronously while the reader keeps up, so that a crash loses nothing, and otherwise into pino's buffer. The
- * asynchronous mode of that would block a thread of the pool, which fsyncs need and the exit waits for.
+ * asynchronous mode of that buffer would block a thread of the libuv pool, which fsyncs need and the exit waits for.
  */
 class BoundedOutput {
   private readonly stream: StandardStream;
   private readonly buffer: InstanceType<typeof sonicBoom.SonicBoom>;
-  /** Why the buffer is not empty. After another error than `EAGAIN`, only the next write retries. */
+  /** The consecutive writes that had no bytes. */
+  private emptyWrites = 0;
+  /** The latest writes that wait. They are joined, because each short line would keep 8 KiB of the pool of `Buffer` alive. */
+  private latest: Buffer = EMPTY;
+  /** Why output is waiting. After another error than `EAGAIN`, only the next write retries. */
   private errorCode: string | undefined;
   private unreported = 0;
   private timer: NodeJS.Timeout | undefined;
 
   constructor(stream: StandardStream) {
     this.stream = stream;
-    // Its own retries sleep without a limit, and its `flush` does nothing if `minLength` is 0.
-    const mode = { sync: true, contentMode: 'buffer', retryEAGAIN: () => false, minLength: Number.MIN_VALUE } as const;
-    this.buffer = new sonicBoom.SonicBoom({ fd: stream.fd, maxLength: BUFFER_BYTES, ...mode });
-    this.buffer.on('error', ({ code }) => (this.errorCode = code));
+    // Its own retries would sleep without a limit.
+    const mode = { sync: true, contentMode: 'buffer', retryEAGAIN: () => false } as const;
+    this.buffer = new sonicBoom.SonicBoom({ fd: stream.fd, maxLength: BUFFER_BYTES, maxWrite: ATOMIC_BYTES, ...mode });
+    // Each `flush` then writes one chunk. Its own loop is recursive, so a full buffer would overflow the stack.
+    Object.assign(this.buffer, { minLength: Number.POSITIVE_INFINITY });
+    this.buffer.on('write', (bytes: number) => (this.emptyWrites = bytes === 0 ? this.emptyWrites + 1 : 0));
+    this.buffer.on('error', ({ code = 'EIO' }) => (this.errorCode = code));
     this.buffer.on('drop', (bytes: Buffer) => {
       const lines = bytes.toString('latin1').split('\n').length - 1;
       this.unreported += lines;
@@ -67,13 +74,13 @@ class BoundedOutput {
     return this.errorCode === 'EAGAIN';
   }
 
-  write(bytes = Buffer.alloc(0)): void {
-    const { stream, buffer, unreported } = this;
+  write(bytes: Buffer = EMPTY): void {
+    const { stream } = this;
     const deadlineMs = exitDeadlineMs ?? performance.now() + (this.isBehind ? 0 : WAIT_MS);
     // Other processes share the mode of a pipe, and starting one makes it blocking.
     stream._handle?.setBlocking(false);
     this.flush();
-    for (let at = 0; at < bytes.length; at += PART_BYTES) buffer.write(bytes.subarray(at, at + PART_BYTES) as never);
+    for (let at = 0; at < bytes.length; at += PART_BYTES) this.add(bytes.subarray(at, at + PART_BYTES));
     while (this.isBehind && performance.now() < deadlineMs) {
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);
       this.flush();
@@ -81,8 +88,9 @@ class BoundedOutput {
     // The application's own writes keep the mode that Node.js has chosen.
     if (stream.isTTY || process.platform === 'win32') stream._handle?.setBlocking(true);
     if (this.isBehind) this.timer ??= setTimeout(() => this.retry(), RETRY_MS).unref();
+    const { unreported } = this;
     if (this.errorCode !== undefined || unreported === 0) return;
-    this.unreported -= unreported;
+    this.unreported = 0;
     droppedLines.report(unreported);
   }
 
@@ -91,10 +99,26 @@ class BoundedOutput {
     this.write();
   }
 
+  private add(bytes: Buffer): void {
+    if (this.errorCode === undefined) {
+      this.buffer.write(bytes as never);
+      this.buffer.flush();
+    } else if (this.latest.length + bytes.length > ATOMIC_BYTES) {
+      if (this.latest.length > 0) this.buffer.write(this.latest as never);
+      this.latest = bytes;
+    } else this.latest = Buffer.concat([this.latest, bytes]);
+  }
+
+  /** Writes what is waiting, until an error occurs. */
   private flush(): void {
     if (this.errorCode === undefined) return;
     this.errorCode = undefined;
-    this.buffer.flush();
+    // The buffer does not report its size, and its `flush` can leave one empty chunk in front of others.
+    this.emptyWrites = 0;
+    while (this.emptyWrites < 2 && this.errorCode === undefined) this.buffer.flush();
+    if (this.errorCode !== undefined) return;
+    this.add(this.latest);
+    this.latest = EMPTY;
   }
 }
 
@@ -113,6 +137,9 @@ type StandardStream = NodeJS.WriteStream & { fd: number; _handle?: { setBlocking
 
 const outputs = new Map<StandardStream, BoundedOutput>();
 let exitDeadlineMs: number | undefined;
+const EMPTY = Buffer.alloc(0);
+/** A pipe takes a write of this size whole or not at all, so the lines of processes that share it do not mix. */
+const ATOMIC_BYTES = 4_096;
 const BUFFER_BYTES = 16 * 1024 * 1024;
 /** A write that is larger than the buffer would be dropped even if the reader keeps up. */
 const PART_BYTES = 1024 * 1024;

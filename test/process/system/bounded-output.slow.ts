@@ -1,6 +1,10 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { openSync } from 'node:fs';
+import { mkdtempSync, openSync, rmSync } from 'node:fs';
+import { Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
@@ -10,19 +14,22 @@ import { skip } from '../../support/skip.js';
 const PROGRAM = fileURLToPath(new URL('output-program.js', import.meta.url));
 
 describe('the output of a process', () => {
-  let child: ChildProcess | undefined;
+  const children: ChildProcess[] = [];
   before(function () {
     if (process.platform !== 'linux') skip(this, 'needs /dev/full and pipes that do not block');
   });
-  afterEach(() => child?.kill('SIGKILL'));
+  afterEach(() => {
+    for (const child of children.splice(0)) child.kill('SIGKILL');
+  });
 
   /** Resolves when the program has printed all lines, none of which has been read. */
-  async function start(writer: string, count: number, end: string, output: 'pipe' | number = 'pipe') {
-    const started = spawn(process.execPath, [PROGRAM, writer, String(count), end], { stdio: ['pipe', 'pipe', output] });
-    child = started;
+  async function start(writer: string, count: number, end: string, output: 'pipe' | number = 'pipe', length = 16_000) {
+    const args = ['--expose-gc', PROGRAM, writer, String(count), end, String(length)];
+    const started = spawn(process.execPath, args, { stdio: ['pipe', 'pipe', output] });
+    children.push(started);
     const exited = once(started, 'exit').then(([code, signal]) => code ?? signal);
-    const [dropped] = await once(started.stdout!, 'data');
-    return { stdin: started.stdin!, stderr: started.stderr as Readable, exited, dropped: Number(String(dropped)) };
+    const cost: { dropped: number; bufferBytes: number } = JSON.parse(String(await once(started.stdout!, 'data')));
+    return { stdin: started.stdin!, stderr: started.stderr as Readable, exited, ...cost };
   }
 
   const numbersIn = (output: string) => [...output.matchAll(/line (\d+) x{16000}\n/g)].map(([, line]) => Number(line));
@@ -38,7 +45,7 @@ describe('the output of a process', () => {
     }
   }
 
-  it('drops whole lines beyond its buffer, and reports how many when the reader is back', async () => {
+  it('drops whole lines beyond its buffer except the last, and reports how many when the reader is back', async () => {
     const { stdin, stderr, dropped } = await start('console', 1_200, 'wait');
     let output = '';
     for await (const chunk of stderr) {
@@ -46,10 +53,30 @@ describe('the output of a process', () => {
       if (String(chunk).endsWith('not read\n')) stdin.end();
     }
     expect(dropped).to.be.within(1, 200);
-    expect(numbersIn(output)).to.deep.equal(upTo(1_200 - dropped));
+    expect(numbersIn(output)).to.deep.equal([...upTo(1_199 - dropped), 1_199]);
     expect(output.match(/^flotilla: .*/gm)).to.deep.equal([
       `flotilla: ${dropped} lines were dropped: the output was not read`,
     ]);
+  });
+
+  it('keeps short lines in little more memory than their size', async () => {
+    const { dropped, bufferBytes } = await start('console', 20_000, 'wait', 'pipe', 10);
+    expect(dropped).to.equal(0);
+    expect(bufferBytes).to.be.below(4 * 2 ** 20);
+  });
+
+  it('does not mix its lines with those of another process that waits for the same pipe', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'flotilla-output-'));
+    const path = join(folder, 'pipe');
+    execFileSync('mkfifo', [path]);
+    const fd = openSync(path, 'r+');
+    rmSync(folder, { recursive: true });
+    await Promise.all([1, 2].map(() => start('console', 2_000, 'wait', fd, 500)));
+    const pipe = new Socket({ fd });
+    const lines: string[] = [];
+    for await (const line of createInterface(pipe)) if (lines.push(line) === 2 * 2_001) break;
+    pipe.destroy();
+    expect(lines.filter((line) => !/^line \d+ x{500}$|^[^x]* started$/.test(line))).to.deep.equal([]);
   });
 
   it('does not prevent the exit if it is never read', async () => {

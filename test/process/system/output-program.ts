@@ -1,9 +1,9 @@
-/** Prints numbered lines to stderr in one event-loop iteration, reports the dropped ones on stdout, and ends as it is told. */
+/** Prints numbered lines to stderr in one event-loop iteration, reports their cost on stdout, and ends as it is told. */
 import { spawnSync } from 'node:child_process';
 import { writeSync } from 'node:fs';
 import { bufferAllOutput, droppedLines, standardLogger, startWatchdog } from '../../../src/system/index.js';
 
-const [writer, count, end] = process.argv.slice(2);
+const [writer, count, end, length = '16000'] = process.argv.slice(2);
 const logger = standardLogger({ level: 'warn' });
 if (writer === 'console') bufferAllOutput();
 logger.warn({}, 'started');
@@ -11,11 +11,16 @@ logger.warn({}, 'started');
 const sharePipe = () => spawnSync('true', { stdio: 'inherit' });
 sharePipe();
 for (let line = 0; line < Number(count); line += 1) {
-  const text = `line ${line} ${'x'.repeat(16_000)}`;
+  const text = `line ${line} ${'x'.repeat(Number(length))}`;
   if (writer === 'console') console.error(text);
   else logger.warn({}, text);
+  // As in a node, other code uses the pool of `Buffer` between two lines.
+  for (let left = 2; left > 0; left -= 1) Buffer.allocUnsafe(4_000);
 }
-writeSync(1, `${droppedLines.total}\n`);
+// The second collection waits until the first has freed the buffers.
+globalThis.gc?.();
+globalThis.gc?.();
+writeSync(1, JSON.stringify({ dropped: droppedLines.total, bufferBytes: process.memoryUsage().arrayBuffers }));
 
 if (end === 'exit') process.exit(3);
 if (end === 'throw') throw new Error('fatal');
