@@ -3,6 +3,7 @@ import {
   ByteWriter,
   LIMITS,
   LIST_LENGTH_BYTES,
+  Listeners,
   listItemEnd,
   type RpcError,
   reachedParts,
@@ -81,6 +82,8 @@ import { type KvWatch, type KvWatchOptions, WatchHub } from './watch.js';
  * throw: a rejected command gets an error reply and changes nothing.
  */
 export class KvMachine implements StateMachine {
+  /** Reports the revision before a command whose caller may have to read some of its results from the history. */
+  readonly onOmission = new Listeners<[revision: number]>();
   private state = new KvState();
   private readonly hub: WatchHub;
   private readonly checksum: Checksum;
@@ -88,7 +91,6 @@ export class KvMachine implements StateMachine {
   private readonly replies = new ByteWriter(REPLIES_BYTES);
   private readonly budget: MemoryBudget;
   private clusterLevel = 1;
-  private neededRevision: number | undefined;
 
   /**
    * @param checksum CRC-32; all members have to use the same function
@@ -148,13 +150,6 @@ export class KvMachine implements StateMachine {
   get isReclaiming(): boolean {
     const { reclaimedRevision, compactRevision } = this.state.store;
     return reclaimedRevision < (this.clusterLevel < LARGE_LEVEL ? compactRevision : compactRevision - 1);
-  }
-
-  /** The oldest revision at which callers read the results that replies have omitted since the previous call. */
-  takeNeededRevision(): number | undefined {
-    const revision = this.neededRevision;
-    this.neededRevision = undefined;
-    return revision;
   }
 
   get keyCount(): number {
@@ -532,11 +527,14 @@ export class KvMachine implements StateMachine {
   }
 
   private finish(request: KvRequest, answer: KvAnswer): StoredReply {
-    if (omitsResults(request.command, answer)) this.neededRevision ??= this.state.store.revision;
+    const before = this.state.store.revision;
     this.commit();
     if (request.origin === 'cluster' && setsLevel(request.command)) this.readLevel();
     const isPlain = answer.type === 'put' && answer.previous === undefined;
     const reply = isPlain ? this.state.store.revision : this.reply(answer);
+    // A director shortens a reply that exceeds a message.
+    const isLarge = typeof reply !== 'number' && reply.length > LIMITS.kvReplyBytesMax;
+    if (isLarge || omitsResults(request.command, answer)) this.onOmission.emit(before);
     return request.session === undefined ? reply : this.remember(request.session, request.origin === 'user', reply);
   }
 

@@ -6,6 +6,7 @@ import { CONSISTENCIES, LEADER_HEADER, type LeaderReply, MetadataService } from 
 import { CallReader, forClients } from './client-calls.js';
 import { ReplyBudget } from './reply-budget.js';
 import type { RequestGuard } from './request-guard.js';
+import { shortenReply } from './shorten-reply.js';
 import { WatchHandlers, type WatchHandlersDependencies } from './watches/watch-handlers.js';
 import type { WriteOptions } from './write-windows.js';
 
@@ -36,7 +37,7 @@ export function implementMetadata(deps: MetadataHandlersDependencies): Implement
     execute: (request, context) => {
       checkBytes(request);
       nameLeader(context);
-      const answer = new CommandAnswer();
+      const answer = new SingleAnswer();
       store.submitAdmitted(
         guard.admit(request, context.peer),
         new CallReader(context),
@@ -89,6 +90,12 @@ function writeOptionsOf(caller: CallContext): WriteOptions {
 class CommandAnswer extends PendingAnswer<Uint8Array> implements CommandSettle {
   override reject(error: RpcError): void {
     super.reject(forClients(error));
+  }
+}
+
+class SingleAnswer extends CommandAnswer {
+  override resolve(reply: Uint8Array): void {
+    super.resolve(shortenReply(reply));
   }
 }
 

@@ -1,4 +1,4 @@
-import { RpcError, type Timer } from '../../base/index.js';
+import { Denque, RpcError, type Timer } from '../../base/index.js';
 import type { LeaderWorkDependencies } from './lease-expirer.js';
 
 /**
@@ -21,8 +21,8 @@ export class HistoryCompactor {
   private readonly deps: LeaderWorkDependencies;
   private readonly options: HistoryOptions;
   private samples: { readonly atMs: number; readonly revision: number }[] = [];
-  /** The revisions at which callers are reading the rest of their results, oldest first. */
-  private holds: { readonly untilMs: number; readonly revision: number }[] = [];
+  /** The revisions at which callers read the rest of their results, oldest first. A follower needs them when it is elected. */
+  private readonly holds = new Denque<{ readonly untilMs: number; readonly revision: number }>();
   private proposedAtMs = 0;
   private timer: Timer | undefined;
   private running = false;
@@ -30,6 +30,10 @@ export class HistoryCompactor {
   constructor(deps: LeaderWorkDependencies, options: HistoryOptions) {
     this.deps = deps;
     this.options = options;
+    deps.machine.onOmission.add((revision) => {
+      this.dropEndedHolds();
+      this.holds.push({ untilMs: deps.clock.nowMs() + HOLD_MS, revision });
+    });
   }
 
   start(): void {
@@ -55,7 +59,8 @@ export class HistoryCompactor {
 
   private async compactIfDue(): Promise<void> {
     const { machine, clock, logger } = this.deps;
-    const heldRevision = this.heldRevision(clock.nowMs());
+    this.dropEndedHolds();
+    const heldRevision = this.holds.peekFront()?.revision ?? Number.POSITIVE_INFINITY;
     const due = this.dueRevision(clock.nowMs());
     if (due !== undefined && (machine.isReclaiming || heldRevision > machine.compactRevision)) {
       const revision = Math.min(due, heldRevision);
@@ -70,13 +75,12 @@ export class HistoryCompactor {
     this.arm();
   }
 
-  /** The revision beyond which nothing may be compacted now. */
-  private heldRevision(nowMs: number): number {
-    const { machine } = this.deps;
-    const needed = machine.takeNeededRevision();
-    if (needed !== undefined) this.holds.push({ untilMs: nowMs + HOLD_MS, revision: needed });
-    this.holds = this.holds.filter(({ untilMs, revision }) => untilMs > nowMs && revision >= machine.compactRevision);
-    return this.holds[0]?.revision ?? Number.POSITIVE_INFINITY;
+  private dropEndedHolds(): void {
+    const { machine, clock } = this.deps;
+    for (let hold = this.holds.peekFront(); hold !== undefined; hold = this.holds.peekFront()) {
+      if (hold.untilMs > clock.nowMs() && hold.revision >= machine.compactRevision) return;
+      this.holds.shift();
+    }
   }
 
   /** The revision to compact to now; `undefined` when the history is within its limits. */
