@@ -10,6 +10,9 @@ export async function submitInParts(
   request: SubmitRequest,
   options: ClusterCallOptions,
 ): Promise<SubmitReply> {
+  // Encoding hundreds of megabytes, only to find them too large, would take several times their memory.
+  const inputBytes = request.jobs.reduce((sum, { input }) => sum + input.length, 0);
+  if (inputBytes > LIMITS.messageBytesMax) return await submitStaged(directors, request, options, false);
   try {
     return await directors.submit(request, options);
   } catch (thrown) {

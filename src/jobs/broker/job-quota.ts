@@ -1,4 +1,4 @@
-import { isPublicReason, LIMITS, loggedFailureOf, RpcError } from '../../base/index.js';
+import { isPublicReason, LIMITS, loggedFailureOf, RpcError, Tally } from '../../base/index.js';
 import { clip, type FailureReport } from '../protocol/messages.js';
 import type { FullShare } from '../protocol/obstacles.js';
 import type { BrokerDependencies } from './dependencies.js';
@@ -13,6 +13,9 @@ import { type Account, type JobRecord, ownerOf } from './record.js';
 export class JobQuota {
   /** The size of the jobs that are admitted, and not in the table yet. */
   reservedBytes = 0;
+  /** The size of the parts of unfinished submits, in total and by submitter. */
+  private stagedBytes = 0;
+  private readonly stagedBySubmitter = new Tally();
   private readonly deps: BrokerDependencies;
   private readonly table: JobTable;
   /** The latest submit that did not fit. Large ones fail well before their share is used up. */
@@ -105,6 +108,12 @@ export class JobQuota {
     throw RpcError.of('JOBS_FULL', 'the jobs of this user have their share of the quota');
   }
 
+  /** Counts staged jobs as the submitter's own, or frees them if `bytes` is negative. */
+  countStaged(submitter: string, bytes: number): void {
+    this.stagedBytes += bytes;
+    this.stagedBySubmitter.add(submitter, bytes);
+  }
+
   /**
    * The submitters that are running out of space, the largest first. A share is also `full` while it has no space for a
    * recently rejected submit.
@@ -134,13 +143,14 @@ export class JobQuota {
   }
 
   private shareOf(submitter: string, share: number): number {
-    return Math.max(0, share * (this.deps.bytesMax - this.table.bytesOfOthers(submitter) - this.reservedBytes));
+    const ofOthers = this.table.bytesOfOthers(submitter) + this.stagedBytes - this.stagedBySubmitter.of(submitter);
+    return Math.max(0, share * (this.deps.bytesMax - ofOthers - this.reservedBytes));
   }
 
   /** Says why the submitter has no space for `bytes` more; `undefined` if it has. */
   private excessOf(submitter: string, bytes: number, share = SUBMITS_SHARE): string | undefined {
     const { bytesMax, metadata } = this.deps;
-    const own = this.table.bytesBySubmitter.of(submitter);
+    const own = this.table.bytesBySubmitter.of(submitter) + this.stagedBySubmitter.of(submitter);
     const shareBytes = this.shareOf(submitter, share);
     if (own + bytes <= shareBytes) return metadata.machine.fullness > GROWTH_FULLNESS_MAX ? STORE_FULL : undefined;
     const mebibytes = (size: number): string => `${(size / 2 ** 20).toFixed(1)} MiB`;

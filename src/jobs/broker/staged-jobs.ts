@@ -4,7 +4,7 @@ import type { JobSubmission, StagedRef, StageRequest } from '../protocol/message
 import type { JobQuota } from './job-quota.js';
 import { nameOf } from './record.js';
 
-/** Holds the parts of submits that exceed one message, so that all their jobs are admitted together. They count against the quota. */
+/** Holds the parts of submits that exceed one message, so that all their jobs are admitted together. They count against their submitter's share. */
 export class StagedJobs {
   private readonly clock: Clock;
   private readonly quota: JobQuota;
@@ -18,11 +18,11 @@ export class StagedJobs {
   /** @throws RpcError `JOBS_FULL`, after which the earlier parts are gone too */
   add({ upload: id, part, jobs }: StageRequest, peer: CallPeer): void {
     const { parts, bytes: before } = this.release(id, peer) ?? { parts: new Map<number, Part>(), bytes: 0 };
-    const bytes = parts.has(part) ? before : jobs.reduce((sum, { input }) => sum + input.length + JOB_BYTES, before);
-    if (!parts.has(part)) parts.set(part, jobs);
-    // With the larger share of children, because the submit is checked again.
-    this.quota.checkSubmit([nameOf(peer)], bytes, true);
-    this.quota.reservedBytes += bytes;
+    const bytes = before - memoryOf(parts.get(part) ?? []) + memoryOf(jobs);
+    parts.set(part, jobs);
+    // Only a worker's jobs can be children, which get a larger share. The submit is checked again.
+    this.quota.checkSubmit([nameOf(peer)], bytes, peer.role === 'worker');
+    this.quota.countStaged(nameOf(peer), bytes);
     const expiry = this.clock.setTimer(IDLE_MS_MAX, () => this.release(id, peer), { unref: true });
     this.uploads.set(keyOf(id, peer), { parts, bytes, expiry });
   }
@@ -47,7 +47,7 @@ export class StagedJobs {
     if (upload === undefined) return undefined;
     this.uploads.delete(keyOf(id, peer));
     upload.expiry.cancel();
-    this.quota.reservedBytes -= upload.bytes;
+    this.quota.countStaged(nameOf(peer), -upload.bytes);
     return upload;
   }
 }
@@ -60,11 +60,22 @@ interface Upload {
   readonly expiry: Timer;
 }
 
+function memoryOf(part: Part): number {
+  const fields = part.flatMap(({ input, id, fairnessKey, actorKey, filter }) => [
+    input,
+    id,
+    fairnessKey,
+    actorKey,
+    filter,
+  ]);
+  return fields.reduce((sum, field) => sum + (field?.length ?? 0), part.length * JOB_BYTES);
+}
+
 function keyOf(id: string, peer: CallPeer): string {
   return `${peer.fingerprint} ${id}`;
 }
 
-/** The memory of a job besides its input. */
+/** The memory of a job besides its input and text. */
 const JOB_BYTES = 512;
 /** Longer than a client waits for one request. */
 const IDLE_MS_MAX = 30_000;

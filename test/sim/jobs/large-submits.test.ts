@@ -1,6 +1,8 @@
 import { expect } from 'chai';
 import { StagedJobs } from '../../../src/jobs/broker/staged-jobs.js';
-import { jobCluster } from './job-cluster.js';
+import { directorsOf } from '../../../src/jobs/directors.js';
+import { jobs } from '../../../src/jobs/index.js';
+import { jobCluster, Work } from './job-cluster.js';
 
 const items = (count: number) =>
   Array.from({ length: count }, (_, at) => ({ id: `${at}`, input: { data: Buffer.alloc(500_000, at) } }));
@@ -53,6 +55,15 @@ describe('a submit that exceeds one message', () => {
     expect(await run(work.safe.all(items(7)).catch((thrown) => thrown))).to.include({ reason: 'JOBS_FULL' });
     await advance(31_000);
     expect(await run(work.safe.all(items(7)))).to.have.length(7);
+  });
+
+  it('leaves other submitters their share, however many are unfinished', async () => {
+    const { client, operator, run } = await jobCluster('shares', 1, { metadata: { jobBytesMax: '8MiB' } });
+    const part = { method: 'work.safe', part: 0, jobs: [{ id: 'a', input: Buffer.alloc(500_000) }] };
+    const staged = Array.from({ length: 20 }, (_, at) => directorsOf(client).stage({ ...part, upload: `${at}` }));
+    const outcomes = await run(Promise.allSettled(staged));
+    expect(outcomes.filter(({ status }) => status === 'fulfilled')).to.have.length(12);
+    expect(await run(jobs(operator).service(Work).safe.all(items(3)))).to.have.length(3);
   });
 
   it('is sent again to a new leader', async () => {
