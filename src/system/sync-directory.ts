@@ -59,4 +59,4 @@ function ignoreUnsupported(error: unknown): undefined {
   if (!UNSUPPORTED.includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
 }
 
-const UNSUPPORTED = ['EACCES', 'EPERM', 'ERR_ACCESS_DENIED', 'EROFS', 'EINVAL', 'ENOTSUP'];
+const UNSUPPORTED = ['EACCES', 'EPERM', 'ERR_ACCESS_DENIED', 'EROFS', 'EINVAL', 'ENOTSUP', 'ENOSYS', 'EBADF'];

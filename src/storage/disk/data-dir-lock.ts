@@ -80,8 +80,8 @@ async function lockInKernel(files: FileSystem, clock: Clock): Promise<KernelLock
 }
 
 /**
- * Creates `LOCK`, or replaces that of a process that no longer runs. Returns its content. If the disk has no space for the
- * file, the kernel lock suffices: a director must start, so that its data can be read and deleted.
+ * Creates `LOCK`, or replaces that of a process that no longer runs. Returns its content. If a local disk has no space for
+ * the file, the kernel lock suffices: a director must start, so that its data can be read and deleted.
  */
 async function lockByFile(
   files: FileSystem,
@@ -89,8 +89,7 @@ async function lockByFile(
   { clock, random }: DataDirLockOptions,
 ): Promise<string> {
   const newNonce = () => Buffer.from(random.bytes(16)).toString('hex');
-  const self = await processes.self();
-  const content = JSON.stringify({ ...self, nonce: newNonce() });
+  const content = JSON.stringify({ ...(await processes.self()), nonce: newNonce() });
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
     const error = await createLockFile(files, content, newNonce());
     if (error === undefined) {
@@ -102,9 +101,11 @@ async function lockByFile(
       continue;
     }
     const found = await readText(files, LOCK_NAME);
-    if (found === undefined && error.code === 'EEXIST') continue;
-    if (found === undefined && self.hasKernelLock === true) return content;
-    if (found === undefined) throw diskError(error, files.path);
+    if (found === undefined) {
+      if (error.code === 'EEXIST') continue;
+      if (await processes.isKernelLockEnough?.()) return content;
+      throw diskError(error, files.path);
+    }
     const holder = parseHolder(found);
     // A running process has written its whole lock file. An unreadable one was left by a power failure.
     if (holder !== undefined && (await processes.isRunning(holder))) throw lockedError(files.path, holder);

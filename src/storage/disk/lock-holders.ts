@@ -10,6 +10,8 @@ export interface ProcessTable {
   self(): Promise<ProcessName>;
   /** Whether a process is running, as far as can be known: one on another machine may always be running. */
   isRunning(process: ProcessName): Promise<boolean>;
+  /** Whether this process holds the kernel lock, and no other machine can use the directory. */
+  isKernelLockEnough?(): Promise<boolean>;
 }
 
 /** Names a process for other processes that find its files. */
@@ -48,6 +50,8 @@ export function systemProcesses(directory: string, hasKernelLock: boolean): Proc
       if (hasKernelLock && other.hasKernelLock === true) return false;
       return other.namespace === self.namespace ? await isAlive(other) : await mayUseLog(directory);
     },
+
+    isKernelLockEnough: async () => hasKernelLock && (await isLocal(directory)),
   };
 }
 

@@ -50,7 +50,8 @@ describe('storage/disk: data directory lock', () => {
       return Object.assign(await NodeFileSystem.at(directory), { create });
     }
 
-    it('is held by one at a time, through the kernel', async () => {
+    it('is held by one at a time, through the kernel', async function () {
+      if (process.platform !== 'linux') skip(this, 'only Linux reports the type of a file system');
       await leaveLock({ hasKernelLock: true });
       const lock = await DataDirLock.acquire(await fullDisk());
       expect((await refusal())?.code).to.equal('DATA_DIR_LOCKED');
@@ -63,11 +64,16 @@ describe('storage/disk: data directory lock', () => {
       expect(error).to.have.property('code', 'DATA_DIR_LOCKED');
     });
 
-    it('fails where the kernel has no lock', async () => {
-      const options = { clock: systemClock, random: systemRandom, processes: systemProcesses(directory, false) };
-      const error = await DataDirLock.acquire(await fullDisk(), options).catch((thrown) => thrown);
-      expect(error).to.have.property('code', 'DISK_FULL');
-    });
+    for (const [where, processes] of [
+      ['the kernel has no lock', () => systemProcesses(directory, false)],
+      ['the file system is not known to be local', () => systemProcesses('/proc', true)],
+    ] as const) {
+      it(`fails where ${where}`, async () => {
+        const options = { clock: systemClock, random: systemRandom, processes: processes() };
+        const error = await DataDirLock.acquire(await fullDisk(), options).catch((thrown) => thrown);
+        expect(error).to.have.property('code', 'DISK_FULL');
+      });
+    }
   });
 
   it('leaves no file behind', async () => {
