@@ -16,7 +16,10 @@ export function heapBytesMax(): number {
   return getHeapStatistics().heap_size_limit;
 }
 
-/** The heap for objects that last. Its limit excludes V8's young generation, which takes up to 192 MiB however small the rest is. */
+/**
+ * The heap for long-lived objects. A configured size is preferred to V8's limit, which adds a young generation of up to 192 MiB
+ * however small that size is.
+ */
 export function systemHeap(): { readonly bytesMax: number; usedBytes(): number } {
   const flags = [process.env.NODE_OPTIONS, ...process.execArgv].join(' ');
   const oldMiB = /.*--max.old.space.size=([1-9]\d*)/.exec(flags)?.[1] ?? resourceLimits.maxOldGenerationSizeMb;

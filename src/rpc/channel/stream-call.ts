@@ -307,7 +307,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
     if (!hasStreamResult(definition.kind)) return new MessageQueue(undefined, onAbandoned);
     const window = new ReceiveWindow(flow.windows, stream, this.id, (error) => queue.evict(error));
     const queue = new MessageQueue(window, onAbandoned);
-    queue.heap = flow.memory.claimHeap(queue);
+    queue.heap = flow.memory.claimHeap();
     queue.onLastRead = queue.heap?.release;
     queue.overdueError = () => {
       if (this.signal?.aborted === true) return abortError(this.signal, true);
@@ -371,6 +371,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
     if (error?.maybeExecuted !== false) this.onAccepted();
     this.writer.close();
     this.replies.finish(error);
+    this.replies.heap?.releaseWith(this.replies);
     this.onEnd?.(outcome);
   }
 

@@ -1,6 +1,6 @@
 import type { BufferBudget } from '../../transport/index.js';
 
-/** The heap that the decoded messages of one call take. */
+/** The heap that the decoded messages of one call take. Only whole units count, so small messages never ask the budget. */
 export class HeapClaim {
   private readonly budget: Pick<BufferBudget, 'holdDecoded'>;
   private readonly fingerprint: string;
@@ -25,7 +25,15 @@ export class HeapClaim {
   }
 
   readonly release = (): void => this.resize(0);
+
+  /** Releases the claim at the latest when `owner` is collected. It must not grow any more. */
+  releaseWith(owner: object): void {
+    if (this.bytes >= COUNTED_BYTES) dropped.register(owner, this.release);
+  }
 }
+
+/** Releases the memory of streams that a program has dropped without reading them to their end. */
+export const dropped = new FinalizationRegistry<() => void>((release) => release());
 
 /** Message memory is accounted in units of this size. */
 export const COUNTED_BYTES = 16 * 1024;

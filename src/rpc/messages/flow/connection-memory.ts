@@ -125,13 +125,11 @@ export class ConnectionMemory {
     return quota?.take(user, bytes) === false ? undefined : () => quota?.give(user, bytes);
   }
 
-  /** Counts the replies of a stream until the claim is released, or the program drops `replies`. */
-  claimHeap(replies: object): HeapClaim | undefined {
+  /** Returns the claim for the decoded replies of a stream. */
+  claimHeap(): HeapClaim | undefined {
     const budget = this.account?.budget;
     const rejection = () => this.reject('decoded replies', { maybeExecuted: true }, HEAP_SETTING);
-    const claim = budget && new HeapClaim(budget, this.fingerprint, rejection);
-    if (claim !== undefined) dropped.register(replies, claim.release);
-    return claim;
+    return budget && new HeapClaim(budget, this.fingerprint, rejection);
   }
 
   warnOfWait(): void {
@@ -171,8 +169,6 @@ export class ConnectionMemory {
 export const MEMORY_WARNING = 'a call was rejected for lack of buffer memory';
 export const BUFFER_SETTING = 'network.bufferMemoryShare';
 export const HEAP_SETTING = '--max-old-space-size';
-/** Releases the memory of streams that a program has dropped without reading them to their end. */
-export const dropped = new FinalizationRegistry<() => void>((release) => release());
 
 /** Messages up to this size never ask for room, so feeds and small calls continue at the limit. */
 export const SMALL_MESSAGE_BYTES = 4 * 1024;

@@ -1,7 +1,8 @@
 import { type Clock, LIMITS, type RpcError } from '../../../base/index.js';
 import type { Connection } from '../../../transport/index.js';
 import { FRAME } from '../../wire/frame.js';
-import { type ConnectionMemory, dropped } from './connection-memory.js';
+import { dropped } from '../heap-claim.js';
+import type { ConnectionMemory } from './connection-memory.js';
 
 /**
  * Sizes the receive windows of the streams of one connection. While few messages are unread, each stream has a wide window, so
