@@ -62,7 +62,7 @@ export class WorkerRequests {
     // interrupt a job that nobody has cancelled. New attempts do not wait for the others, which have mostly been reported.
     const needsCommit = lost.length < revoked.length || link.outbox.size === 0;
     // The reply renews the worker's claims, so it leaves the cancellations to a later one if the log is slow.
-    const stop = needsCommit && !(await waitAtMost(this.deps.clock, HOLD_MS, journal.flushed())) ? [] : revoked;
+    const stop = needsCommit && !(await waitAtMost(this.deps.clock, HOLD_MS, journal.flushed())) ? lost : revoked;
     // The worker has given up this request and sent the next, so it would never receive the attempts.
     if (request.sequence !== link.sequence) return { session, start: [], stop, lost };
 

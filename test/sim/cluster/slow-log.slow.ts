@@ -1,9 +1,13 @@
 import { expect } from 'chai';
 import type { Director } from '../../../src/index.js';
+import { Submissions } from '../../../src/jobs/broker/submissions.js';
+import { WorkerRequests } from '../../../src/jobs/broker/worker-requests.js';
+import { jobs } from '../../../src/jobs/index.js';
+import type { TakeReply, TakeRequest } from '../../../src/jobs/protocol/messages.js';
 import type { RaftMessage } from '../../../src/raft/core/message.js';
 import { RaftGroup } from '../../../src/raft/group/raft-group.js';
 import { Peer } from '../../../src/raft/network/peer.js';
-import { jobCluster } from '../jobs/job-cluster.js';
+import { jobCluster, Work } from '../jobs/job-cluster.js';
 import { around } from '../queue/mutants.js';
 import { directorOf, metadataOf, registrationOf, type SimulatedCluster } from './simulated-cluster.js';
 
@@ -67,6 +71,43 @@ describe('a cluster whose log is slow', () => {
       await advance(1_000);
     }
     expect(runs.map(({ context }) => context.signal.aborted)).to.deep.equal([false]);
+  });
+
+  it('renews no attempt that has lost its claim', async () => {
+    const { cluster, work, run, start, runs, advance } = await jobCluster('lost claim', 3);
+    start();
+    await run(work.once({ ms: 1e9 }));
+    await cluster.until(() => runs.length === 1);
+    delayEntries(cluster, 9_000);
+    work.once({}, { delayMs: 1e6 }).catch(() => undefined);
+    await advance(100);
+    const stops: TakeReply['stop'][] = [];
+    const take = (_requests: WorkerRequests, proceed: () => unknown, request: TakeRequest) => {
+      Object.assign(request, { running: [...request.running, 'lost'] });
+      return (proceed() as Promise<TakeReply>).then((reply) => {
+        stops.push(reply.stop);
+        return reply;
+      });
+    };
+    restores.push(around(WorkerRequests, 'take', take));
+    await advance(7_000);
+    expect(stops[0]).to.deep.equal(['lost']);
+  });
+
+  it('stores a job once through a follower, although its commit takes 12 s', async () => {
+    const { cluster, directors, leader, run } = await jobCluster('forwarded', 3);
+    const follower = directors.findIndex((director) => director !== leader());
+    const { once } = jobs(cluster.client('submitter', follower + 1)).service(Work);
+    await run(once({}));
+    let submits = 0;
+    const submit = (_submissions: Submissions, proceed: () => unknown) => {
+      submits += 1;
+      return proceed();
+    };
+    restores.push(around(Submissions, 'submit', submit));
+    delayEntries(cluster, 12_000);
+    await run(once({}));
+    expect(submits).to.equal(1);
   });
 
   it('confirms no renewal at a leader that has been replaced without knowing it', async () => {
