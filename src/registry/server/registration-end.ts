@@ -40,16 +40,14 @@ export function causeOf(item: KeyValue | undefined): RemovalCause {
 
 /**
  * Revokes the leases of workers whose records are deleted. The leases would expire anyway, but this way a process that
- * still renews one learns immediately that its registration has ended.
+ * still renews one learns immediately that its registration has ended. Never rejects.
  */
-export function revokeLeases(
+export async function revokeLeases(
   metadata: Pick<MetadataStore, 'execute'>,
   workers: readonly Pick<LeasedWorker, 'lease'>[],
   timeoutMs: number,
-): void {
-  for (const { lease } of workers) {
-    metadata.execute({ type: 'revokeLease', lease }, { timeoutMs }).catch(() => undefined);
-  }
+): Promise<void> {
+  await Promise.allSettled(workers.map(({ lease }) => metadata.execute({ type: 'revokeLease', lease }, { timeoutMs })));
 }
 
 /** Warns when a lease has expired. Only the leader does, because all directors see the change. */

@@ -52,6 +52,8 @@ export class RegistryStore {
   private readonly workers: RegisteredWorkers;
   private readonly renewals: RenewalBatcher;
   private readonly idGuard: IdGuard;
+  /** For each lease that this director is replacing, the length of the next one. */
+  private readonly replacements = new Map<number, number>();
 
   constructor({ metadata, clusterId, clock, probeInstance, logger = silentLogger }: RegistryStoreDependencies) {
     this.epoch = clusterId;
@@ -142,6 +144,8 @@ export class RegistryStore {
     if (known?.record.instance === key.instance) {
       checkCertificate(known, key);
       const ttlMs = await this.renewals.keepAlive(known.lease);
+      const nextMs = this.replacements.get(known.lease);
+      if (ttlMs !== undefined && nextMs !== undefined) return Math.min(ttlMs, nextMs);
       const isOld = heldMs !== undefined && heldMs !== known.record.leaseMs;
       if (ttlMs !== undefined) return (isOld ? undefined : await this.replaceLease(known, leaseMs)) ?? ttlMs;
     }
@@ -171,7 +175,7 @@ export class RegistryStore {
       checkCertificate(present, key);
       const { succeeded } = await this.write([isUnchanged(present)], removalOps([present], 'deregistered'));
       if (!succeeded) continue;
-      revokeLeases(this.metadata, [present], COMMAND_TIMEOUT_MS);
+      void revokeLeases(this.metadata, [present], COMMAND_TIMEOUT_MS);
       return;
     }
     throw changedTooOften(key.id);
@@ -218,7 +222,10 @@ export class RegistryStore {
   /** Gives a worker a lease of another length. Returns a length that it can rely on; `undefined` if none was asked for. */
   private async replaceLease(present: LeasedWorker, leaseMs: number | undefined): Promise<number | undefined> {
     if (leaseMs === undefined || leaseMs === present.record.leaseMs) return undefined;
-    const replacing = this.store({ ...present.record, leaseMs }, present, []);
+    this.replacements.set(present.lease, leaseMs);
+    const replacing = this.store({ ...present.record, leaseMs }, present, []).finally(() =>
+      this.replacements.delete(present.lease),
+    );
     // The renewal must not wait for a slow log. And another director may have made the same change, because the worker
     // has asked both.
     const isDone = await waitAtMost(this.clock, present.record.leaseMs / RENEWALS_PER_LEASE, replacing);
@@ -236,9 +243,14 @@ export class RegistryStore {
     const writing = this.write(compare, [...removalOps(others, 'replaced'), putOp(worker, lease)]);
     await this.renewDuring(writing, lease, worker.leaseMs);
     const result = await writing;
-    const replaced = present === undefined ? others : [...others, present];
-    // Competing registrations of one worker could otherwise use up the leases of the cluster.
-    revokeLeases(this.metadata, result.succeeded ? replaced : [{ lease }], COMMAND_TIMEOUT_MS);
+    if (result.succeeded) {
+      const revoking = revokeLeases(this.metadata, present ? [...others, present] : others, COMMAND_TIMEOUT_MS);
+      // Until the former lease is gone, a director that lacks the new record renews that one instead.
+      void this.renewDuring(revoking, lease, worker.leaseMs);
+    } else {
+      // Competing registrations of one worker could otherwise use up the leases of the cluster.
+      void revokeLeases(this.metadata, [{ lease }], COMMAND_TIMEOUT_MS);
+    }
     return result;
   }
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { nodeId, type RpcError } from '../../../../src/base/index.js';
+import { nodeId, pause, type RpcError } from '../../../../src/base/index.js';
 import type { WorkerRecord, WorkerRegistration } from '../../../../src/registry/index.js';
 import { RegistryStore } from '../../../../src/registry/server/registry-store.js';
 import type { RegistryChange, WorkerKey } from '../../../../src/registry/worker-record.js';
@@ -70,6 +70,15 @@ function start(count = 1) {
   };
   const [first, second] = directors as [Director, Director];
   return { clock, cluster, directors, first, second, run, reasonOf };
+}
+
+/** From now on, a director's commands of one type wait before they are proposed, as behind large values. */
+function delayCommands({ member: { store } }: Director, clock: SimulatedClock, type: string, delayMs: number): void {
+  const execute = store.execute.bind(store);
+  store.execute = async (command, options) => {
+    if (command.type === type) await pause(clock, delayMs);
+    return await execute(command, options);
+  };
 }
 
 /** Another store of the same director, which calls `interrupt` before each of its transactions. */
@@ -202,6 +211,29 @@ describe('the registry in the metadata', () => {
     expect(await run(first.store.renew(key, LEASE_MS, LEASE_MS))).to.equal(8 * LEASE_MS);
     expect((await run(first.store.register(worker, LEASE_MS, true))).leaseMs).to.equal(8 * LEASE_MS);
     expect(await run(first.store.renew(key, LEASE_MS, 8 * LEASE_MS))).to.equal(LEASE_MS);
+  });
+
+  it('promises no more than a shorter lease that waits for the log, and asks for that once', async () => {
+    const { clock, first, run } = start();
+    await run(first.store.register(registration('w1', 1), 8 * LEASE_MS, true));
+    delayCommands(first, clock, 'txn', 6 * LEASE_MS);
+    expect(await run(first.store.renew(key('w1'), LEASE_MS, 8 * LEASE_MS))).to.equal(LEASE_MS);
+    expect(await run(first.store.renew(key('w1'), LEASE_MS, LEASE_MS))).to.equal(LEASE_MS);
+    expect(await run(first.store.renew(key('w1'), LEASE_MS, 8 * LEASE_MS))).to.equal(LEASE_MS);
+    expect(first.member.machine.leaseCount).to.equal(2);
+  });
+
+  it('keeps a new lease alive while a lagging director can still renew the former one', async () => {
+    const { clock, first, second, run } = start(2);
+    await run(first.store.register(registration('w1', 1), LEASE_MS, true));
+    second.member.pause(true);
+    delayCommands(first, clock, 'revokeLease', 6 * LEASE_MS);
+    await run(first.store.register({ ...registration('w1', 1), tags: {} }, LEASE_MS, true));
+    for (let renewal = 0; renewal < 10; renewal += 1) {
+      await clock.advance(LEASE_MS / 2);
+      await run(second.store.renew(key('w1')));
+    }
+    expect(first.ids).to.deep.equal(['w1']);
   });
 
   it('renews at any director, also at a follower and at a new leader', async () => {
