@@ -322,5 +322,5 @@ export type RequestOrigin = Pick<GrpcCall<MetadataUser>, 'user' | 'timeoutMs'> &
 export const ANONYMOUS_ID = 'etcd' as NodeId;
 const QUEUE_WRITES_MAX = 32;
 const PAGE_ITEMS = 1_000;
-
+/** Maximum time that a write waits for its commit, whatever its deadline. */
 const COMMIT_MS_MAX = 600_000;

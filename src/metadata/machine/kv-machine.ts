@@ -179,7 +179,7 @@ export class KvMachine implements StateMachine {
     return this.hub.size;
   }
 
-  /** Cluster time at which the next lease expires and an `expireLeases` command is due; `Infinity` without leases. */
+  /** Cluster time at which the next lease expires according to the log; `Infinity` without leases. */
   get nextLeaseExpiryMs(): number {
     return this.state.leases.nextExpiryMs();
   }
@@ -189,7 +189,7 @@ export class KvMachine implements StateMachine {
     return this.state.leases.ofUsers(fromId, limit);
   }
 
-  /** Cluster time at which a lease expires unless it is renewed; `undefined` when it has ended. */
+  /** Cluster time at which a lease expires according to the log; `undefined` when it has ended. */
   leaseExpiryMs(lease: number): number | undefined {
     return this.state.leases.leases.get(lease)?.expiresAtMs;
   }

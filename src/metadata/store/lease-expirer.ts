@@ -18,6 +18,8 @@ export interface LeaseExpirerDependencies extends Omit<LeaderWorkDependencies, '
   readonly deadlines: LeaseDeadlines;
   /** Resolves when the lease is gone. */
   revoke(lease: number): Promise<unknown>;
+  /** Writes a cluster time to the log. */
+  logTime(nowMs: number): Promise<unknown>;
 }
 
 /** Revokes the leases that are due, from the start of a leadership until {@link stop}. */
@@ -36,6 +38,8 @@ export class LeaseExpirer {
   private readonly graceSinceMs: number;
   /** The cluster time of the last check. */
   private checkedMs = 0;
+  /** The cluster time that was last passed to `logTime`. */
+  private loggedMs = 0;
   private isRevoking = false;
   private isStopped = false;
 
@@ -106,6 +110,15 @@ export class LeaseExpirer {
     if (isLate) this.holdUntilMs = Math.max(this.holdUntilMs, clock.nowMs() + INTERVAL_MS_MAX);
     this.arm();
     if (!isHeld && !this.isRevoking) void this.revokeDue(nowMs - this.toleranceMs);
+    this.logTimeIfStale(nowMs);
+  }
+
+  /** The next leader continues from the time in the log, so without lease commands no lease would age across elections. */
+  private logTimeIfStale(nowMs: number): void {
+    const { machine, logTime } = this.deps;
+    if (machine.leaseCount === 0 || nowMs - Math.max(machine.clockMs, this.loggedMs) < UNLOGGED_MS_MAX) return;
+    this.loggedMs = nowMs;
+    logTime(nowMs).catch(() => undefined);
   }
 
   private async revokeDue(nowMs: number): Promise<void> {
@@ -140,5 +153,7 @@ const INTERVAL_MS_MAX = 100;
 const INTERVAL_MS_MIN = 10;
 /** Maximum interval between expiry checks while no lease command is proposed. */
 const IDLE_INTERVAL_MS_MAX = 1_000;
+/** While there are leases, the time in the log is at most this old. */
+const UNLOGGED_MS_MAX = 60_000;
 /** This is longer than a proposal takes. */
 const EXPECT_LEASE_MS = 15_000;

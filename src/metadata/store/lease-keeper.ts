@@ -16,8 +16,8 @@ export interface LeaseKeeperDependencies {
   readonly machine: KvMachine;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Whether every director that can be elected follows {@link LeaseDeadlines}. Default: yes. */
-  readonly allInheritLeases?: (() => boolean) | undefined;
+  /** Whether every director that can be elected follows {@link LeaseDeadlines}. */
+  readonly allInheritLeases: () => boolean;
 }
 
 /** Proposes a request, and resolves with its encoded reply. */
@@ -62,7 +62,10 @@ export class LeaseKeeper {
     const time = new ClusterTime(machine.clockMs, clock.nowMs());
     const deadlines = new LeaseDeadlines(machine);
     const revoke = (lease: number) => this.submit({ type: 'revokeLease', lease });
-    this.term = { time, deadlines, expirer: new LeaseExpirer({ machine, clock, logger, time, deadlines, revoke }) };
+    // No lease has the id 0.
+    const logTime = (nowMs: number) => this.submit({ type: 'keepAlive', lease: 0, nowMs });
+    const expirer = new LeaseExpirer({ machine, clock, logger, time, deadlines, revoke, logTime });
+    this.term = { time, deadlines, expirer };
   }
 
   stop(): void {
@@ -77,17 +80,19 @@ export class LeaseKeeper {
     const { command } = decoded;
     const stampAndLog = () => toLog(withTime(request, this.stamp()));
     if (command.type === 'keepAlive') return this.renew(command.lease, decoded, options, stampAndLog);
-    if (command.type !== 'expireLeases') return this.grant(stampAndLog);
+    if (command.type !== 'expireLeases') return this.grant(command, stampAndLog);
     // That command goes by the log alone, so it would end leases whose renewal has been confirmed.
     return Promise.reject(RpcError.of('KV_INVALID', 'only the leader expires leases'));
   }
 
   /** A lease counts from the answer, because its holder cannot renew it earlier. */
-  private async grant(toLog: () => Promise<Uint8Array>): Promise<Uint8Array> {
+  private async grant(command: KvCommand, toLog: () => Promise<Uint8Array>): Promise<Uint8Array> {
+    const { term } = this;
     const reply = await toLog();
     const { answer } = decodeReply(reply);
     if (answer.type === 'lease' && this.term) this.term.deadlines.renewalsOf(answer.lease).lastMs = this.stamp();
-    return reply;
+    // A chosen id may be reused, and the revocation of its former lease would then end the new one.
+    return command.type === 'createLease' ? this.unlessEnded(command.lease, term, reply) : reply;
   }
 
   private async renew(
@@ -118,18 +123,18 @@ export class LeaseKeeper {
     const { group, machine, allInheritLeases } = this.deps;
     // Afterwards, any later leader has begun after the holder sent the renewal, and counts a full TTL from there.
     await group.readBarrier('lease', { timeoutMs: options?.timeoutMs });
-    if (this.term !== term || allInheritLeases?.() === false || term.deadlines.hasEnded(id)) return undefined;
+    if (this.term !== term || !allInheritLeases() || term.deadlines.hasEnded(id)) return undefined;
     const lease = machine.leaseTable.find(id, false);
     if (!term.deadlines.survivesElection(lease, this.stamp())) return undefined;
     const answer = { type: 'lease', lease: id, ttlMs: lease.ttlMs, remainingMs: lease.ttlMs, keys: [] } as const;
     return encodeReply({ revision: machine.revision, answer });
   }
 
-  /** A renewal that has overtaken the revocation of its lease must not count. The retry learns the outcome. */
+  /** A grant or renewal that has overtaken the revocation of its lease must not count. The retry learns the outcome. */
   private unlessEnded(id: number, term: Term | undefined, reply: Uint8Array): Uint8Array {
     const hasEnded = [term, this.term].some((each) => each?.deadlines.hasEnded(id));
     if (!hasEnded || decodeReply(reply).answer.type === 'error') return reply;
-    throw RpcError.of('PROPOSAL_LOST', `lease ${id} was about to end when it was renewed`);
+    throw RpcError.of('PROPOSAL_LOST', `lease ${id} was about to end`);
   }
 
   /** Logs confirmed renewals, one at a time for each lease. A failure does no harm, because the leader remembers them. */

@@ -12,12 +12,12 @@ import { asUserRequest, countPuts, hasTime, withTime } from '../protocol/request
 import type { ReadPolicy } from '../read-policy.js';
 import { isClaimRead } from './claim-read.js';
 import { HistoryCompactor, type HistoryOptions } from './history-compactor.js';
-import { LeaseKeeper, type LeaseKeeperDependencies, leaseRequestOf, type ToLog } from './lease-keeper.js';
+import { LeaseKeeper, leaseRequestOf, type ToLog } from './lease-keeper.js';
 import { ReadScheduler } from './read-scheduler.js';
 import { ReplyBudget, type ReplyReader } from './reply-budget.js';
 import { type WriteOptions, WriteWindows } from './write-windows.js';
 
-export interface MetadataStoreDependencies extends Pick<LeaseKeeperDependencies, 'allInheritLeases'> {
+export interface MetadataStoreDependencies {
   /** The group that replicates `machine`. */
   readonly group: ReplicatedGroup;
   readonly machine: KvMachine;
@@ -29,6 +29,8 @@ export interface MetadataStoreDependencies extends Pick<LeaseKeeperDependencies,
   readonly readPolicy: ReadPolicy;
   /** Whether several commands may share a log entry. Default: yes. */
   readonly isBatching?: (() => boolean) | undefined;
+  /** Whether every voter would honour a renewal that is not in the log, once it is elected. Default: yes. */
+  readonly allInheritLeases?: (() => boolean) | undefined;
   /** The option `raft.uncommittedBytesMax`, of which each user gets a share. Default: no limit. */
   readonly uncommittedBytesMax?: number | undefined;
 }
@@ -102,7 +104,7 @@ export class MetadataStore {
     this.reads = new ReadScheduler(clock);
     this.replies = new ReplyBudget(clock);
     this.windows = new WriteWindows(clock, deps.uncommittedBytesMax ?? Number.POSITIVE_INFINITY);
-    this.leases = new LeaseKeeper(deps);
+    this.leases = new LeaseKeeper({ group, machine, clock, logger, allInheritLeases: this.allInheritLeases });
     this.history = new HistoryCompactor(
       { machine, clock, logger, execute: (command) => this.execute(command) },
       deps.history,

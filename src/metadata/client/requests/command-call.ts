@@ -430,6 +430,7 @@ function outcomeUnknown(error: RpcError): RpcError {
 const TIMEOUTS: ReadonlySet<RpcError['reason']> = new Set(['DEADLINE', 'PROPOSAL_UNKNOWN', 'PROPOSALS_FULL']);
 /** A director needs a finite timeout. */
 const ATTEMPT_MS_MAX = 600_000;
+/** A cancelled command with at most this timeout is left to time out at its director. */
 const SHORT_TIMEOUT_MS = 10_000;
 /** The answer to a put that returns no previous value. */
 const PUT = { type: 'put', previous: undefined } as const;

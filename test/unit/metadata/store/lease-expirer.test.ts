@@ -29,6 +29,7 @@ function leader(delayMs: () => number) {
     time: new ClusterTime(0, 0),
     deadlines: { ending, endDue } as LeaseDeadlines,
     revoke,
+    logTime: async () => undefined,
   });
   return { clock, process, machine, expirer, ended };
 }

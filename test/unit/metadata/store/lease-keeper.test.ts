@@ -83,7 +83,9 @@ describe('leases at the leader', () => {
     await cluster.clock.advance(5_000);
     expect(lock.isHeld).to.equal(true);
     expect(logged()).to.not.include('range');
-    await cluster.run(cluster.leader.store.execute({ type: 'delete', range: singleKey(lock.key), returnPrevious: false }));
+    await cluster.run(
+      cluster.leader.store.execute({ type: 'delete', range: singleKey(lock.key), returnPrevious: false }),
+    );
     await cluster.clock.advance(500);
     expect(lock.lost.aborted).to.equal(true);
   });
@@ -153,6 +155,18 @@ describe('leases at the leader', () => {
       await expectEndAfter(lease, AHEAD_MS_MAX / 2 - 100);
     });
 
+    it('age even if the log has no other lease command', async () => {
+      const lease = await grant(4 * AHEAD_MS_MAX);
+      for (let election = 1; election <= 4; election += 1) {
+        await cluster.clock.advance(AHEAD_MS_MAX + 1_000);
+        cluster.elect(election % 3);
+      }
+      await cluster.clock.advance(AHEAD_MS_MAX - 5_000);
+      expect(exists(lease)).to.equal(true);
+      await cluster.clock.advance(5_100);
+      expect(exists(lease)).to.equal(false);
+    });
+
     it('are not renewed from the memory of the former leader', async () => {
       const lease = await grant(10_000);
       const { store, group } = cluster.leader;
@@ -215,6 +229,20 @@ describe('leases at the leader', () => {
       await cluster.clock.advance(1_100);
       expect(exists(lease)).to.equal(false);
     });
+  });
+
+  it('are not granted under a chosen id that is about to be revoked', async () => {
+    const { store } = cluster.leader;
+    const create = () => store.execute({ type: 'createLease', lease: 7, ttlMs: 1_000, nowMs: 0 }, { origin: 'user' });
+    await cluster.run(create());
+    await cluster.clock.advance(900);
+    cluster.raft.commitMs = 1_000;
+    void store.execute({ type: 'revokeLease', lease: 7 });
+    await cluster.clock.advance(10);
+    expect((await cluster.failure(create())).reason).to.equal('PROPOSAL_LOST');
+    await cluster.run(create());
+    expect(logged()).to.deep.equal(['createLease', 'revokeLease', 'createLease', 'revokeLease', 'createLease']);
+    expect(exists(7)).to.equal(true);
   });
 
   it('end in bounded rounds if many expire together', async () => {
