@@ -42,6 +42,8 @@ export interface StateMachine {
    * Returns the error for commands when the leader is out of memory; otherwise `undefined`. Called for each command.
    */
   whyFull?(): RpcError | undefined;
+  /** Whether later commands may be applied before this large one, instead of waiting for its transfer. @internal */
+  mayBeOvertaken?(command: Uint8Array): boolean;
   /** Returns the filter for one leadership. With it, a new leader applies its log before it proposes anything. @internal */
   retryFilter?(): RetryFilter;
   /**

@@ -34,7 +34,7 @@ import type { LeaseOwner } from '../protocol/lease-id.js';
 import { CommandRejection, rejectionOf, TooManyKeys, withRpcErrors } from '../protocol/rejection.js';
 import type { KvAnswer, RangeReply } from '../protocol/reply.js';
 import { encodePutReply, encodeReply, putReplyBytes, writePutReply } from '../protocol/reply-encoder.js';
-import { asBuffer } from '../protocol/request-bytes.js';
+import { asBuffer, isUserRequest } from '../protocol/request-bytes.js';
 import { checkRequest, limitsAt } from './check-command.js';
 import { LEVEL_KEY, readLevel, setsLevel } from './cluster-level.js';
 import { execute, read, readRange } from './execute.js';
@@ -343,6 +343,11 @@ export class KvMachine implements StateMachine {
 
   mayUseReserve(command: Uint8Array): boolean {
     return mayUseReserve(command);
+  }
+
+  /** The concurrent writes of users have no order. */
+  mayBeOvertaken(command: Uint8Array): boolean {
+    return isUserRequest(command);
   }
 
   retryFilter(): RetryFilter {

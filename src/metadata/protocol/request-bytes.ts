@@ -6,12 +6,15 @@ import { CLUSTER_FLAG, COMMAND_CODES, REQUEST_VERSION, SESSION_FLAG } from './co
  * left unchanged, because the state machine rejects them.
  */
 
+export function isUserRequest(request: Uint8Array): boolean {
+  return ((request[FLAGS_AT] ?? 0) & CLUSTER_FLAG) === 0;
+}
+
 /** Sets the request's origin to `user`, whatever it claims. Returns the same array when nothing has to change. */
 export function asUserRequest(request: Uint8Array): Uint8Array {
-  const flags = request[FLAGS_AT] ?? 0;
-  if ((flags & CLUSTER_FLAG) === 0) return request;
+  if (isUserRequest(request)) return request;
   const changed = Uint8Array.prototype.slice.call(request);
-  changed[FLAGS_AT] = flags & ~CLUSTER_FLAG;
+  changed[FLAGS_AT] = (request[FLAGS_AT] as number) & ~CLUSTER_FLAG;
   return changed;
 }
 

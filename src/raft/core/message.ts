@@ -49,6 +49,8 @@ export interface AppendRequest extends Addressed {
   readonly previous: LogPosition;
   readonly entries: readonly LogEntry[];
   readonly commit: LogIndex;
+  /** Set only on the network, when entries refer to data that was sent ahead. */
+  readonly hasReferences?: true;
 }
 
 /** The sender has stored the leader's log up to `match` durably. */

@@ -153,6 +153,11 @@ export class GroupEngine implements ApplierHost {
     this.parts.network.defer(this.run, this.parts.id === 0);
   }
 
+  async sendAhead(to: MemberId, data: Uint8Array): Promise<boolean> {
+    const node = this.members.nodeOf(to);
+    return node !== undefined && (await this.parts.network.sendAhead?.(node, data)) === true;
+  }
+
   receive(fromNode: NodeId, from: MemberId, message: RaftMessage): void {
     if (this.ended !== undefined) return;
     this.counters.messagesIn += 1;

@@ -14,6 +14,11 @@ export interface RaftNetwork {
    * sendSnapshot} instead.
    */
   send(to: NodeId, group: GroupId, from: MemberId, message: RaftMessage): void;
+  /**
+   * Transfers the data of a future entry on a separate stream, and resolves with whether the node has received it. An append
+   * with the same `data` object then does not carry it again.
+   */
+  sendAhead?(to: NodeId, data: Uint8Array): Promise<boolean>;
   /** Sends a note, which may be lost. It arrives before the control messages that are sent after it. */
   explainHandover?(to: NodeId, note: HandoverNote): void;
   /**

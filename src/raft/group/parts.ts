@@ -58,6 +58,8 @@ export interface GroupHost {
   readonly busyGroups: number;
   /** Schedules an engine run after the pending events of the event loop. Further calls until then have no effect. */
   wake(): void;
+  /** See `RaftNetwork.sendAhead`. */
+  sendAhead(to: MemberId, data: Uint8Array): Promise<boolean>;
   /** The error for commands when disk space has run out. */
   diskFull(): RpcError;
   /** Stops the group after an error. It acknowledges nothing any more. */

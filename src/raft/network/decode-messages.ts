@@ -84,12 +84,13 @@ const READERS: {
     return last && { type: 'voteRequest', to, term, last, isTransfer: flag };
   },
   voteReply: ({ flag, to, term }) => ({ type: 'voteReply', to, term, isGranted: flag }),
-  appendRequest: ({ bytes, body, end, to, term }) => {
+  appendRequest: ({ bytes, body, end, flag, to, term }) => {
     const previous = positionAt(bytes, body);
     const commit = countAt(bytes, body + 16) as LogIndex | undefined;
     const entries = readEntries(bytes, body + APPEND_HEAD_BYTES, end);
     if (previous === undefined || commit === undefined || entries === undefined) return undefined;
-    return { type: 'appendRequest', to, term, previous, entries, commit };
+    const message = { type: 'appendRequest', to, term, previous, entries, commit } as const;
+    return flag ? { ...message, hasReferences: true } : message;
   },
   appendAccept: ({ bytes, body, to, term }) => {
     const match = countAt(bytes, body) as LogIndex | undefined;
@@ -169,7 +170,7 @@ const FLAGS_MAX: Readonly<Record<RaftMessage['type'], number>> = {
   preVoteReply: 1,
   voteRequest: 1,
   voteReply: 1,
-  appendRequest: 0,
+  appendRequest: 1,
   appendAccept: 0,
   appendReject: 0,
   heartbeat: 0,

@@ -52,6 +52,7 @@ export function writeMessage(bytes: Buffer, at: number, group: GroupId, from: Me
       if (message.isGranted) bytes[at + 1] = 1;
       return body;
     case 'appendRequest': {
+      if (message.hasReferences) bytes[at + 1] = 1;
       const end = writeAppendHead(bytes, body, message.previous, message.commit);
       let last = end;
       for (const entry of message.entries) last = writeEntry(bytes, last, entry);

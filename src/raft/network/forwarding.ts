@@ -3,8 +3,7 @@ import { type CallOptions, methodRef, type NodeChannel, watchAnswer } from '../.
 import { callOptionsFor } from '../priority-header.js';
 import type { GroupId, ProposeOptions } from '../replicated-group.js';
 import { FrameQueue } from './frame-queue.js';
-import { LargeBatchAssembler, LargeFrames } from './large-batch.js';
-import { FRAME_KIND } from './link-frames.js';
+import { assembleParts, LargeFrames } from './large-batch.js';
 import type { PeerNetworkOptions } from './options.js';
 import { PART_BYTES_MAX, type PartPacer } from './part-pacer.js';
 import type { LocalDirector } from './peer.js';
@@ -80,18 +79,14 @@ async function sendParts(
 
 /** Reassembles the parts of a large proposal. */
 export async function receiveParts(frames: AsyncIterable<unknown>): Promise<Buffer> {
-  const command = new LargeBatchAssembler((first) => 4 * first.length);
-  let isComplete = false;
-  for await (const frame of frames) {
-    const kind = Buffer.isBuffer(frame) ? frame[0] : undefined;
-    if (isComplete || !Buffer.isBuffer(frame) || (kind !== FRAME_KIND.PART && kind !== FRAME_KIND.LAST_PART)) {
-      throw RpcError.of('MESSAGE_UNDECODABLE', 'the frame is not a part of a forwarded proposal');
-    }
-    command.add(frame.subarray(1));
-    isComplete = kind === FRAME_KIND.LAST_PART;
+  let command: Buffer | undefined;
+  for await (const bytes of assembleParts(frames)) {
+    if (command !== undefined) throw RpcError.of('MESSAGE_UNDECODABLE', 'a call has more than one forwarded proposal');
+    command = bytes;
   }
-  if (!isComplete) throw RpcError.of('MESSAGE_UNDECODABLE', 'the last part of a forwarded proposal is missing');
-  return command.finish();
+  if (command === undefined)
+    throw RpcError.of('MESSAGE_UNDECODABLE', 'the last part of a forwarded proposal is missing');
+  return command;
 }
 
 const PROPOSE = methodRef(RaftService, 'propose');

@@ -147,6 +147,18 @@ export class LargeBatchAssembler {
   }
 }
 
+/** Reassembles a stream that consists of parts. @throws RpcError `MESSAGE_UNDECODABLE`, `MESSAGE_TOO_LARGE` */
+export async function* assembleParts(frames: AsyncIterable<unknown>): AsyncIterable<Buffer> {
+  const assembler = new LargeBatchAssembler((first) => 4 * first.length);
+  for await (const frame of frames) {
+    if (!Buffer.isBuffer(frame) || (frame[0] !== FRAME_KIND.PART && frame[0] !== FRAME_KIND.LAST_PART)) {
+      throw RpcError.of('MESSAGE_UNDECODABLE', 'the frame is not a part of a large command');
+    }
+    assembler.add(frame.subarray(1));
+    if (frame[0] === FRAME_KIND.LAST_PART) yield assembler.finish();
+  }
+}
+
 /** Maximum size of a batch, which is assembled in memory. It fits the largest log entry plus other messages. */
 const BATCH_BYTES_MAX = 320 * 1024 * 1024;
 /** A peer cannot make this director reserve more than this without sending it. */

@@ -9,6 +9,7 @@ import { priorityFromHeaders } from '../priority-header.js';
 import type { GroupId, ProposeOptions } from '../replicated-group.js';
 import type { SnapshotStore } from '../snapshot-store.js';
 import { PeerNetworkCounters } from './counters.js';
+import { AHEAD_HEADER, AheadReceiver } from './data-ahead.js';
 import type { MessageEnvelope } from './decode-messages.js';
 import { forwardCommand, receiveParts } from './forwarding.js';
 import { encodeAlive, encodeHandover } from './link-frames.js';
@@ -54,11 +55,13 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
   private readonly sending = new Map<string, { readonly sender: SnapshotSender; readonly ended: Promise<void> }>();
   private readonly transfers: SnapshotSenderHost & SnapshotReceiverHost;
   private readonly receiver: SnapshotReceiver;
+  private readonly ahead: AheadReceiver;
   readonly liveness: NodeLiveness;
 
   constructor(parts: PeerNetworkParts) {
     assert(Buffer.byteLength(parts.clusterId) <= 255, 'a cluster id of at most 255 bytes');
-    this.parts = parts;
+    this.parts = { ...parts, headers: { ...parts.headers, [AHEAD_HEADER]: '1' } };
+    this.ahead = new AheadReceiver(parts.clock, parts.options.processBytesMax);
     this.node = parts.node;
     this.pacer = new PartPacer(parts.clock);
     this.scheduler = new GroupScheduler(parts.clock, () => this.flush());
@@ -95,6 +98,7 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
         callingDirector(context);
         return await this.onPropose(await receiveParts(frames), context);
       },
+      ahead: (frames, context) => this.ahead.serve(callingDirector(context), frames),
       snapshot: (frames, context) => this.receiver.serve(frames, context),
     });
   }
@@ -120,11 +124,11 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
   // RaftNetwork
 
   send(to: NodeId, group: GroupId, from: MemberId, message: RaftMessage): void {
-    if (this.isClosed) return;
-    const peer = this.peer(to);
-    peer.send(group, from, message);
-    this.scheduler.wake();
-    this.markDirty(peer);
+    if (!this.isClosed) this.peer(to).send(group, from, message);
+  }
+
+  async sendAhead(to: NodeId, data: Uint8Array): Promise<boolean> {
+    return !this.isClosed && (await this.peer(to).sendAhead(data));
   }
 
   explainHandover(to: NodeId, note: HandoverNote): void {
@@ -202,6 +206,7 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
     const error = RpcError.of('CLOSED', `${this.node} is closing`);
     for (const { sender } of this.sending.values()) sender.stop(error);
     this.receiver.close();
+    this.ahead.close();
     for (const peer of this.peers.values()) peer.close(error);
     this.groups.clear();
   }
@@ -220,7 +225,9 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
       else if (inbox === undefined) this.counters.droppedUnknownGroup += 1;
       else {
         this.counters.messagesReceived += 1;
-        inbox.receive(fromNode, from, message);
+        const hasReferences = message.type === 'appendRequest' && message.hasReferences;
+        const whole = hasReferences ? this.ahead.resolve(fromNode, message) : message;
+        if (whole !== undefined) inbox.receive(fromNode, from, whole);
       }
     }
   }
@@ -232,6 +239,12 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
 
   deliverNote(fromNode: NodeId, note: HandoverNote): void {
     this.groups.get(note.group)?.handoverExplained?.(fromNode, note);
+  }
+
+  flushSoon(peer: Peer): void {
+    if (this.isClosed) return;
+    this.scheduler.wake();
+    this.markDirty(peer);
   }
 
   /** The groups are notified after the current call has returned. */

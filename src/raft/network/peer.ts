@@ -25,6 +25,7 @@ import type { HandoverNote } from '../group/network.js';
 import type { MemberId } from '../log-entry.js';
 import type { GroupId } from '../replicated-group.js';
 import type { PeerNetworkCounters } from './counters.js';
+import { AHEAD_HEADER, AheadSender } from './data-ahead.js';
 import type { MessageEnvelope } from './decode-messages.js';
 import { encodeHello, type LinkHello } from './link-frames.js';
 import type { NodeLiveness } from './node-liveness.js';
@@ -77,6 +78,8 @@ export interface PeerOwner {
   waitingBytes: number;
   deliver(fromNode: NodeId, envelopes: readonly MessageEnvelope[]): void;
   deliverNote(fromNode: NodeId, note: HandoverNote): void;
+  /** Messages wait for {@link Peer.flush}. */
+  flushSoon(peer: Peer): void;
   /** Messages to the peer were lost. */
   onLost(peer: Peer): void;
 }
@@ -101,6 +104,7 @@ export class Peer implements PeerLinkOwner {
   private readonly local: LocalDirector;
   private readonly network: PeerOwner;
   private readonly batches: { readonly control: OutgoingBatch; readonly data: OutgoingData };
+  private readonly ahead: AheadSender;
   private readonly dialed: Partial<Record<LinkClass, PeerLink | undefined>> = {};
   private readonly accepted: Partial<Record<LinkClass, PeerLink | undefined>> = {};
   private readonly inUse: Readonly<Record<LinkClass, ActiveLink>> = {
@@ -131,6 +135,12 @@ export class Peer implements PeerLinkOwner {
     this.network = network;
     this.node = node;
     this.batches = { control: new OutgoingBatch(), data: new OutgoingData(network.pacer) };
+    this.ahead = new AheadSender({
+      random: local.random,
+      pacer: network.pacer,
+      compressAboveBytes: local.options.compressAboveBytes,
+      send: ({ group, from, message }) => this.enqueue(group, from, message),
+    });
   }
 
   /** Whether the peer has answered on some link. */
@@ -140,16 +150,16 @@ export class Peer implements PeerLinkOwner {
   }
 
   send(group: GroupId, from: MemberId, message: RaftMessage): void {
-    const { network } = this;
-    const { trafficClass } = traitsOf(message);
-    assert(trafficClass !== 'bulk', 'snapshots to be sent with sendSnapshot');
-    if (this.isOverBudget(trafficClass, group, message)) {
-      network.counters.droppedOverBudget += 1;
-      if (message.type === 'appendRequest' && message.entries.length > 0) network.onLost(this);
-      return;
-    }
-    this.count(this.batches[trafficClass].add(group, from, message));
-    network.counters.messagesSent += 1;
+    if (message.type === 'appendRequest') this.ahead.sendAppend({ group, from, message });
+    else this.enqueue(group, from, message);
+  }
+
+  /** See `RaftNetwork.sendAhead`. */
+  async sendAhead(data: Uint8Array): Promise<boolean> {
+    const channel = this.isConnected && this.headers?.[AHEAD_HEADER] !== undefined ? this.channelTo() : undefined;
+    if (channel === undefined) return false;
+    this.network.counters.frameBytesSent += data.length;
+    return await this.ahead.sendData(channel, data);
   }
 
   get pacer(): PartPacer {
@@ -227,6 +237,7 @@ export class Peer implements PeerLinkOwner {
   /** Ends all links. */
   close(error: RpcError): void {
     for (const link of [...this.links]) link.break(error);
+    this.ahead.abandon();
     this.dialTimer?.stop();
     this.leaveRoute();
   }
@@ -292,6 +303,7 @@ export class Peer implements PeerLinkOwner {
     if (error === undefined) return;
     if (link.hello !== undefined) network.counters.linksBroken += 1;
     if (isPermanentRejection(error)) this.warnOnce(error.reason, error.message);
+    this.ahead.abandon();
     network.onLost(this);
   }
 
@@ -301,6 +313,20 @@ export class Peer implements PeerLinkOwner {
   }
 
   // Private
+
+  private enqueue(group: GroupId, from: MemberId, message: RaftMessage): void {
+    const { network } = this;
+    const { trafficClass } = traitsOf(message);
+    assert(trafficClass !== 'bulk', 'snapshots to be sent with sendSnapshot');
+    if (this.isOverBudget(trafficClass, group, message)) {
+      network.counters.droppedOverBudget += 1;
+      if (message.type === 'appendRequest' && message.entries.length > 0) network.onLost(this);
+      return;
+    }
+    this.count(this.batches[trafficClass].add(group, from, message));
+    network.counters.messagesSent += 1;
+    network.flushSoon(this);
+  }
 
   /** Control messages and small batches have their own bounds, so that large entries never cause their loss. */
   private isOverBudget(trafficClass: LinkClass, group: GroupId, message: RaftMessage): boolean {

@@ -12,6 +12,8 @@ export const RaftService = defineService('flotilla.raft', {
   propose: unary<Uint8Array, Uint8Array>(),
   /** The same for a large command, in parts like those of a large batch of `link`. */
   proposeParts: clientStream<Uint8Array, Uint8Array>(),
+  /** The data of large entries before they are appended, in parts; see `data-ahead.ts`. */
+  ahead: bidiStream<Uint8Array, Uint8Array>(),
   /** Transfers one snapshot. */
   snapshot: bidiStream<Uint8Array, Uint8Array>({ compressible: false }),
 });

@@ -6,6 +6,7 @@ import type { CommandSettle, ProposeOptions } from '../../replicated-group.js';
 import type { RetryFilter, StateMachine } from '../../state-machine.js';
 import type { BatchOptions } from '../options.js';
 import type { GroupHost } from '../parts.js';
+import { BatchesAhead } from './batches-ahead.js';
 import { CommandQueue, costOf } from './command-queue.js';
 import type { PendingBatch, Replies } from './pending-batch.js';
 
@@ -27,6 +28,7 @@ export class BatchProposer {
   private applyingIndex = 0;
   private readonly queue = new CommandQueue();
   private readonly low = new LowPriorityCommands();
+  private readonly ahead: BatchesAhead;
   /** The next batch, which the core has rejected because too many bytes are uncommitted. */
   private held: PendingBatch | undefined;
   /** Batches that this member has proposed in the current term, by ascending index. */
@@ -41,11 +43,12 @@ export class BatchProposer {
   constructor(host: GroupHost, machine: StateMachine) {
     this.host = host;
     this.machine = machine;
+    this.ahead = new BatchesAhead(host);
     this.retries = machine.retryFilter?.();
   }
 
   get queuedCount(): number {
-    return this.queue.length + this.low.queue.length + (this.held?.size ?? 0);
+    return this.queue.length + this.low.queue.length + this.ahead.count + (this.held?.size ?? 0);
   }
 
   /** The number of proposed commands whose outcome is not known yet. */
@@ -98,9 +101,22 @@ export class BatchProposer {
   fill(nowMs: number): void {
     if (this.awaitsEarlierTerms) return;
     while (this.held === undefined || this.propose(this.held, nowMs)) {
-      const next = this.nextBatch(nowMs);
-      if (next === undefined || !this.propose(next, nowMs)) return;
+      const arrived = this.ahead.shiftArrived();
+      if (arrived !== undefined && arrived.unanswered() === undefined) {
+        this.low.abandon(arrived);
+        continue;
+      }
+      const next = arrived ?? this.nextBatch(nowMs);
+      if (next === undefined) return;
+      if (next !== arrived && this.mayGoAhead(next) && this.ahead.send(next)) continue;
+      if (!this.propose(next, nowMs)) return;
     }
+  }
+
+  private mayGoAhead({ payload, onlyCommand }: PendingBatch): boolean {
+    if (payload.length < AHEAD_BYTES_MIN || onlyCommand === undefined) return false;
+    const isRetry = () => (this.retries?.shorten(payload, this.applyingIndex) ?? payload) !== payload;
+    return this.machine.mayBeOvertaken?.(onlyCommand) === true && !isRetry();
   }
 
   private nextBatch(nowMs: number): PendingBatch | undefined {
@@ -209,10 +225,16 @@ export class BatchProposer {
       this.low.queue.rejectDue(nowMs, full) +
       (this.held?.rejectDue(nowMs, full) ?? 0);
     this.held = this.held?.unanswered();
+    const ahead = this.ahead.batches;
+    const slow = RpcError.of(
+      'PROPOSALS_FULL',
+      'the command timed out on its way to the other directors; it was not proposed',
+    );
+    for (const batch of ahead) this.host.counters.refused += batch.rejectDue(nowMs, slow);
     this.orphans = this.orphans.filter((batch) => this.isAwaited(batch));
     const queued = Math.min(this.queue.nextDeadlineMs(), this.low.queue.nextDeadlineMs());
     let next = Math.min(queued, this.held?.nextDeadlineMs() ?? Number.POSITIVE_INFINITY);
-    for (const batch of batches) next = Math.min(next, batch.nextDeadlineMs());
+    for (const batch of [...batches, ...ahead]) next = Math.min(next, batch.nextDeadlineMs());
     this.deadlineMs = next;
   }
 
@@ -286,6 +308,10 @@ export class BatchProposer {
       this.low.queue.rejectDue(Number.POSITIVE_INFINITY, error);
     this.held = undefined;
     this.low.forget();
+    for (const batch of this.ahead.batches) {
+      this.ahead.remove(batch);
+      this.host.counters.refused += batch.reject(error);
+    }
   }
 
   private settleAt(batch: PendingBatch, index: LogIndex, term: number): PendingBatch | undefined {
@@ -324,6 +350,9 @@ export class BatchProposer {
     return batches;
   }
 }
+
+/** Sending a command ahead costs it a round trip, so a smaller one goes directly into the log. */
+const AHEAD_BYTES_MIN = 256 * 1024;
 
 const REASON_COUNTERS = {
   idle: 'batchesAtOnce',
@@ -371,10 +400,15 @@ class LowPriorityCommands {
 
   /** Entries up to `index` have been applied. */
   applied(index: LogIndex, nowMs: number): void {
-    if (this.inFlight === undefined || this.inFlight.index > index) return;
+    if (this.inFlight === undefined || this.inFlight.isAhead || this.inFlight.index > index) return;
     this.inFlight = undefined;
     if (nowMs - this.othersMs <= OTHER_WRITERS_ACTIVE_MS)
       this.pausedUntilMs = nowMs + Math.min(PAUSE_MS, nowMs - this.proposedMs);
+  }
+
+  /** The batch has timed out before it was proposed. */
+  abandon(batch: PendingBatch): void {
+    if (batch === this.inFlight) this.forget();
   }
 
   /** No entry is awaited any more. */

@@ -30,6 +30,8 @@ export class PendingBatch {
   readonly payload: Uint8Array;
   /** The payload after the `RetryFilter`. */
   shortened: Uint8Array | undefined;
+  /** Whether the payload is on its way to the followers, and the entry not appended yet. */
+  isAhead = false;
   /** The number of commands in the entry. */
   readonly size: number;
   /** When its first command was submitted. */
@@ -43,6 +45,12 @@ export class PendingBatch {
     this.size = size;
     this.sinceMs = commands[0]?.sinceMs ?? 0;
     this.payload = encodeCommands(commands);
+  }
+
+  /** The command of a batch that has just one. */
+  get onlyCommand(): Uint8Array | undefined {
+    const [first] = this.commands;
+    return this.size === 1 && first?.listed === undefined ? first?.bytes : undefined;
   }
 
   /** A batch without the commands that have been answered already; `undefined` when none is left. */

@@ -87,7 +87,7 @@ class Wires {
       if (this.isDown || network === undefined) return failing();
       if (this.unanswered === dialer)
         return { [Symbol.asyncIterator]: () => ({ next: () => new Promise(() => undefined) }) };
-      const context = { peer: { id: dialer, role: 'director' } } as CallContext;
+      const context = { peer: { id: dialer, role: 'director' }, setHeader: () => undefined } as unknown as CallContext;
       const { link } = network.service().handlers;
       const replies = link?.(this.wire(dialer, dialer, frames), context) as AsyncIterable<Uint8Array>;
       return this.wire(target.id as NodeId, dialer, replies);
