@@ -17,7 +17,7 @@ async function report(operation: string, running: Promise<unknown>): Promise<voi
 }
 
 await report('at', NodeFileSystem.at(directory));
-const files = await NodeFileSystem.at(directory);
+const files = new NodeFileSystem(directory);
 const file = await files.create('file');
 await report('syncDirectory', files.syncDirectory());
 await report(
