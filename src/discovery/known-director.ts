@@ -79,6 +79,8 @@ export interface DirectorCall {
   readonly startedMs: number;
   /** Whether the director passes it on to the leader, unless it leads itself. */
   readonly isForLeader: boolean;
+  /** Whether the director answers it from its own state. */
+  readonly isRead?: boolean;
   /** Stops waiting, removes the call from its director, and lets its owner repeat it. */
   abandon(why: string): void;
 }

@@ -54,6 +54,11 @@ export class LeaderRoute {
     return detour?.isLost === false ? detour : this.directors.near;
   }
 
+  /** Whether the directors name this one as their leader. */
+  leads({ name }: KnownDirector): boolean {
+    return name === this.leaderName;
+  }
+
   /** Watches a call until it is removed from `director.calls`. */
   track(director: KnownDirector, call: DirectorCall): void {
     director.calls.add(call);
@@ -158,9 +163,11 @@ export class LeaderRoute {
     if (!better.isUsable) return;
     for (const director of [...this.directors.all()]) {
       if (director === better || !this.isOverdue(director)) continue;
-      // A usable director passes the calls on, so a transfer to or from it is not restarted.
-      if (director.isUsable && (better !== this.leader || this.isHeard(director))) continue;
-      for (const call of [...director.calls]) if (call.isForLeader) call.abandon(`${better.name} is used instead`);
+      if (director.isUsable && !this.leads(better)) continue;
+      // A usable follower passes writes on, so their upload is not restarted. But a read may wait for its lagging log.
+      const keepsWrites = director.isUsable && this.isHeard(director);
+      const moved = [...director.calls].filter((call) => call.isForLeader && (call.isRead === true || !keepsWrites));
+      for (const call of moved) call.abandon(`${better.name} is used instead`);
     }
   }
 

@@ -11,7 +11,8 @@ import type { Director } from '../../../src/director/index.js';
 import { DirectorAttempt } from '../../../src/metadata/client/requests/director-attempt.js';
 import { RemoteBackend } from '../../../src/metadata/client/requests/remote-backend.js';
 import { decodeReply, encodeRequest } from '../../../src/metadata/index.js';
-import type { RaftGroup } from '../../../src/raft/index.js';
+import type { RaftMessage } from '../../../src/raft/core/message.js';
+import { RaftGroup } from '../../../src/raft/group/raft-group.js';
 import { CompleteRpcChannel } from '../../../src/rpc/channel/rpc-channel.js';
 import type { CallOptions, MethodRef } from '../../../src/rpc/index.js';
 import { put } from '../../unit/metadata/machine/kv-harness.js';
@@ -34,12 +35,38 @@ describe('key-value calls on slow links', () => {
     });
   }
 
-  it('stay at a follower while it transfers their reply', async () => {
+  it('stay at a follower that receives their upload', async () => {
+    const { cluster, followers, latency } = await start();
+    const writer = cluster.client('writer', Number(followers[0]!.id.slice(1)));
+    Object.assign(latency, { ms: 100, from: cluster.endpoint(writer).address.port });
+    const upload = () => writer.metadata.put('large', VALUE, { timeoutMs: 60_000, exactlyOnce: false });
+    expect(await countAttempts(() => cluster.run(upload()))).to.equal(1);
+  });
+
+  it('leave a lagging follower if they are reads, although it answers other calls', async () => {
+    const { cluster, client, followers } = await start();
+    const reader = cluster.client('reader', Number(followers[0]!.id.slice(1)));
+    const receive = (group: RaftGroup, proceed: () => unknown, _node: never, _from: never, { type }: RaftMessage) =>
+      group === groupOf(followers[0]!) && type === 'appendRequest' ? undefined : proceed();
+    const restore = around(RaftGroup, 'receive', receive);
+    await cluster.run(client.metadata.put('key', 'new'));
+    let version: number | undefined;
+    void reader.metadata.get('key').then((entry) => (version = entry?.version), String);
+    for (let step = 0; step < 10; step += 1) {
+      await cluster.run(reader.metadata.get('key', { consistency: 'eventual' }));
+      await cluster.clock.advance(100);
+    }
+    restore();
+    expect(version).to.equal(2);
+  });
+
+  it('are cancelled at a follower that they leave, so that its reply does not share the link', async () => {
     const { cluster, client, followers, latency } = await start();
     await cluster.run(client.metadata.put('large', VALUE));
     const reader = cluster.client('reader', Number(followers[0]!.id.slice(1)));
     latency.ms = 50;
-    expect(await countAttempts(() => cluster.run(reader.metadata.get('large', { timeoutMs: 60_000 })))).to.equal(1);
+    await cluster.run(reader.metadata.get('large', { timeoutMs: 60_000 }));
+    expect(Math.round(cluster.endpoint(reader).counters.bytesReceived / VALUE.length)).to.equal(1);
   });
 
   it('stay at a director whose probes are late while its packets arrive', async () => {

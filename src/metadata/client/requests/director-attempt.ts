@@ -6,8 +6,9 @@ import type { CommandSettle } from '../../../raft/index.js';
 export class DirectorAttempt implements Settle, DirectorCall {
   readonly startedMs: number;
   readonly isForLeader: boolean;
-  /** Cancels the upload of a large request, which would share the link with its retry. */
-  upload: AbortController | undefined;
+  isRead = false;
+  /** Cancels the transfer of a large request or reply, which would share the link with its retry. */
+  transfer: AbortController | undefined;
   private readonly director: KnownDirector;
   private readonly route: LeaderRoute;
   private readonly settle: CommandSettle;
@@ -48,7 +49,7 @@ export class DirectorAttempt implements Settle, DirectorCall {
     const { director } = this;
     if (!director.calls.delete(this)) return;
     const isUnsent = director.channel.withdraw?.(this) === true;
-    if (!isUnsent) this.upload?.abort();
+    if (!isUnsent) this.transfer?.abort();
     const message = `no answer from director ${director.name}: ${why}`;
     this.settle.reject(RpcError.of(isUnsent ? 'NOT_CONNECTED' : 'PROPOSAL_UNKNOWN', message));
   }

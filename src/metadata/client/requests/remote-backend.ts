@@ -121,8 +121,10 @@ export class RemoteBackend implements MetadataBackend {
       return;
     }
     const attempt = new DirectorAttempt(this.route, director, this.clock.nowMs(), isForLeader, settle);
-    if (input.length > LANE_PAYLOAD_MAX) attempt.upload = new AbortController();
-    const ownerSignal = eitherSignal(settle.signal, attempt.upload?.signal);
+    attempt.isRead = method === RANGE;
+    const isReadAtFollower = attempt.isRead && isForLeader && !this.route.leads(director);
+    if (isReadAtFollower || input.length > LANE_PAYLOAD_MAX) attempt.transfer = new AbortController();
+    const ownerSignal = eitherSignal(settle.signal, attempt.transfer?.signal);
     const options = { timeoutMs, ownerSignal, onHeaders: this.onHeaders, ...callOptionsFor(priority) };
     director.channel.begin(method, input, options, attempt);
     this.route.refresh(director);
