@@ -19,10 +19,10 @@ export function onAppendRequest(node: RaftNode, from: MemberId, message: AppendR
   const diverged = fault === undefined ? divergence(log, message) : undefined;
   if (fault !== undefined) reportViolation(node, from, fault);
   else if (diverged !== undefined) node.outbox.event({ type: 'diverged', index: diverged, from });
-  else if (previous.index < log.commit)
+  else if (previous.index + entries.length < log.commit)
     accept(node, from, log.commit); // committed entries are equal on all members
-  else if (!log.holds(previous)) reject(node, from, message);
-  else appendMissing(node, from, message, entries.slice(log.countMatching(entries)));
+  else if (previous.index < log.commit || log.holds(previous)) appendMissing(node, from, message);
+  else reject(node, from, message);
   noteEntriesReceived(node, message);
 }
 
@@ -48,8 +48,11 @@ function divergence(log: RaftLog, { previous, entries }: AppendRequest): LogInde
  * Appends the entries that this log does not have. It keeps those that it has, because the message may be an old one
  * and the log may continue after its last entry.
  */
-function appendMissing(node: RaftNode, from: MemberId, message: AppendRequest, missing: readonly LogEntry[]): void {
+function appendMissing(node: RaftNode, from: MemberId, message: AppendRequest): void {
   const { log } = node;
+  // Committed entries may have been compacted, so they cannot be compared.
+  const uncommitted = message.entries.slice(Math.max(0, log.commit - message.previous.index));
+  const missing = uncommitted.slice(log.countMatching(uncommitted));
   const first = missing[0];
   if (first !== undefined) replaceFrom(node, first.index, missing);
   const last = logIndex(message.previous.index + message.entries.length);
@@ -141,6 +144,8 @@ export function onAppendReject(
 
 function resumeReplication(node: RaftNode, progress: FollowerProgress): void {
   if (progress.state === 'replicate') progress.inFlights.freeTo(progress.match);
+  // The answer is to another append, and does not show that the entries of a probe were lost.
+  else if (progress.match < progress.probedTo) progress.becomeProbe(progress.probedTo);
   // A probe waits for the entries in flight before it. The member may have installed a different snapshot from the one
   // sent: the leader's log only has to continue from there.
   else if (progress.match + 1 >= (progress.state === 'probe' ? progress.next : node.log.firstIndex))

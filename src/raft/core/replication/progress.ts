@@ -36,6 +36,8 @@ export class FollowerProgress {
   isPaused = false;
   /** In state `probe`: a rejection has shown where the logs match, and no entries were sent since. */
   mayProbeWithEntries = false;
+  /** In state `probe`: the last of the entries that such a probe has carried; 0 before that. */
+  probedTo = logIndex(0);
   /** An append without entries is due, to find out whether earlier ones were lost. */
   isPingDue = false;
   /** The last heartbeat round that the member has answered. */
@@ -104,12 +106,13 @@ export class FollowerProgress {
     this.sentCommit = commit;
     this.sentRound = round;
     this.isPingDue = false;
+    const last = entries.at(-1);
     if (this.state === 'probe') {
+      if (this.mayProbeWithEntries && last !== undefined) this.probedTo = last.index;
       this.isPaused = true;
       this.mayProbeWithEntries = false;
       return;
     }
-    const last = entries.at(-1);
     if (last === undefined) return;
     if (this.match >= this.catchUpTarget) this.beginCatchUp(last.index, nowMs);
     this.next = logIndex(last.index + 1);
@@ -158,7 +161,7 @@ export class FollowerProgress {
    * every further append, and could never catch up.
    */
   rejected(rejected: LogIndex, agreement: LogIndex, isExact: boolean): void {
-    const isCurrent = this.state === 'probe' ? rejected === this.next - 1 : rejected > this.match;
+    const isCurrent = this.state === 'probe' ? rejected === this.next - 1 : this.inFlights.endsAt(rejected);
     if (this.state === 'snapshot' || !isCurrent) return;
     if (rejected === this.match) this.match = minIndex(this.match, agreement);
     this.becomeProbe(minIndex(logIndex(rejected - 1), agreement));
@@ -186,6 +189,7 @@ export class FollowerProgress {
     this.state = state;
     this.isPaused = false;
     this.mayProbeWithEntries = false;
+    this.probedTo = logIndex(0);
     this.isPingDue = false;
     this.pendingSnapshot = logIndex(0);
     this.inFlights.clear();
@@ -223,6 +227,11 @@ class InFlights {
     this.sent.push({ lastIndex, entries, bytes });
     this.entries += entries;
     this.bytes += bytes;
+  }
+
+  /** Whether one of the appends ends with the entry at `index`, which the next append then names as its previous one. */
+  endsAt(index: LogIndex): boolean {
+    return this.sent.findLastIndex(({ lastIndex }) => lastIndex === index) >= this.head;
   }
 
   /** The member has acknowledged the log up to `index`. */
