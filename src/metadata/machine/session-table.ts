@@ -45,9 +45,10 @@ export class SessionTable {
     return undefined;
   }
 
-  /** Whether a command was executed, and is not acknowledged yet. */
+  /** Whether a command was executed or acknowledged, so that it will never be executed again. */
   has({ id, sequence }: SessionStamp): boolean {
-    return this.get(id)?.replies.get(sequence) !== undefined;
+    const replies = this.get(id)?.replies;
+    return replies !== undefined && (sequence <= replies.floor || replies.get(sequence) !== undefined);
   }
 
   remember({ id, sequence }: SessionStamp, reply: StoredReply): void {

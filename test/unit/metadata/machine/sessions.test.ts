@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import { LIMITS } from '../../../../src/base/index.js';
-import type { KvCommand } from '../../../../src/metadata/index.js';
+import { decodeByteList, encodeByteList, LIMITS } from '../../../../src/base/index.js';
+import { encodeRequest, type KvCommand } from '../../../../src/metadata/index.js';
 import type { KvRequest } from '../../../../src/metadata/protocol/command.js';
 import { get, KvHarness, put } from './kv-harness.js';
 
@@ -32,6 +32,15 @@ describe('metadata/machine: sessions', () => {
     expect(kv.refusal(stamped(id, 3, put('c', '', { lease: 2 })))).to.equal('KV_LEASE_UNKNOWN');
     kv.grant(1_000, 0);
     expect(kv.refusal(stamped(id, 3, put('c', '', { lease: 2 })))).to.equal('KV_LEASE_UNKNOWN');
+  });
+
+  it('let a leader shorten a late copy of a write that its client has acknowledged', () => {
+    const kv = new KvHarness();
+    const id = kv.grant(1_000, 0);
+    const write = stamped(id, 1, put('a', 'x'.repeat(1_000)));
+    kv.apply(write, stamped(id, 2, put('a', '2'), 1));
+    const [copy] = decodeByteList(kv.machine.retryFilter().shorten(encodeByteList([encodeRequest(write)]), 1))!;
+    expect(copy).to.have.length.below(100);
   });
 
   it('keep clients apart', () => {
