@@ -1,5 +1,6 @@
 import {
   CLOSE_CODES,
+  IdleTimer,
   LIMITS,
   processHealth,
   showsConnectionLimit,
@@ -96,6 +97,8 @@ export class ConnectionManager implements ConnectionOwner {
   private retiredBulk: ClientConnection | undefined;
   /** The bulk connection on which nothing has arrived in time. Calls do not wait for its handshake. */
   private overdueBulk: ClientConnection | undefined;
+  /** When the bulk connection was last pinged after a quiet period. */
+  private bulkPingedMs = Number.NEGATIVE_INFINITY;
   /** The IP address and the id of the peer that last answered a hello. A name may resolve to several nodes. */
   private lastPeer: { readonly host: string; readonly id: HelloAck['id'] } | undefined;
   /** For the methods with a recent large reply: how many further calls use the bulk connection. */
@@ -217,7 +220,8 @@ export class ConnectionManager implements ConnectionOwner {
     const { id } = main.ack;
     if (bulkPort === undefined) return main;
     if (this.bulk?.takesNoCalls === true) this.onWornOut(this.bulk);
-    if (this.bulk === undefined) {
+    if (this.bulk !== undefined) this.checkBulk(this.bulk, main);
+    else {
       // Behind a port mapping, the same port of the same host may belong to another node.
       const address = { host: (main.remote ?? target.address).host, port: bulkPort };
       const rttMs = main.connection?.rttMs() ?? 0;
@@ -420,6 +424,26 @@ export class ConnectionManager implements ConnectionOwner {
     this.listener.onBulkSettled();
   }
 
+  /**
+   * A quiet bulk connection may be half-open, because the peer was restarted or a firewall has forgotten it. Its calls would wait
+   * for the idle timeout, so it is closed if it stays silent for `silenceMs` although the peer has answered on `main`.
+   */
+  private checkBulk(bulk: ClientConnection, main: ClientConnection): void {
+    const { clock, silenceMs } = this.options;
+    const sinceMs = clock.nowMs();
+    if (bulk.ack === undefined || sinceMs - Math.max(bulk.heardMs, this.bulkPingedMs) < BULK_QUIET_MS) return;
+    this.bulkPingedMs = sinceMs;
+    const isSilent = (): boolean => bulk.state === 'open' && bulk.heardMs < sinceMs;
+    let timer: IdleTimer | undefined;
+    bulk.probes.ping(() => timer?.stop());
+    main.probes.ping(() => {
+      if (!isSilent()) return;
+      timer = new IdleTimer(clock, silenceMs, () => {
+        if (isSilent()) this.drop(bulk);
+      });
+    });
+  }
+
   /** The bulk connection must not stay with one process when the main connection has moved to another. */
   private onPeerIdentified(host: string, { id, bulkPort }: HelloAck): void {
     const { bulk, lastPeer } = this;
@@ -594,6 +618,8 @@ const BULK_WAIT_MS_MIN = 50;
  */
 const SNAPSHOT_WAIT_MS_MIN = 1_500;
 const BULK_WAIT_STEPS = 5;
+/** After this time without a packet, a bulk connection is pinged before it is trusted again. */
+const BULK_QUIET_MS = 1_000;
 const BULK_PORT_WARNING =
   'the bulk port of a peer is unreachable, so bulk transfers use its main port: open the port, or set bulkPort and advertiseBulkPort on that peer';
 const SLOW_PEER_WARNING =
