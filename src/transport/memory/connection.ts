@@ -10,7 +10,7 @@ import type {
   TrafficClass,
 } from '../connection.js';
 import type { EndpointCounters } from '../endpoint-counters.js';
-import { type Frame, sizeOf } from './frame.js';
+import { type Frame, sizeOf, streamIdOf } from './frame.js';
 import type { MemoryPath } from './path.js';
 import type { ProtocolStack } from './stack.js';
 import { type MemoryStreamCarrier, type MemoryStreamContext, MemoryStreamSet } from './stream-set.js';
@@ -139,22 +139,28 @@ export class MemoryConnection implements Connection, MemoryStreamCarrier {
     this.handler.onOpen(this);
   }
 
-  /** Sends a packet to the other side. */
+  /** Sends frames to the other side: as one packet or, with independent streams, as one packet each. */
   transmit(frames: readonly Frame[]): void {
     if (this.state === 'closed') return;
+    if (this.endpoint.options.independentStreams !== true) this.sendPacket(frames);
+    else for (const frame of frames) this.sendPacket([frame], streamIdOf(frame));
+  }
+
+  private sendPacket(frames: readonly Frame[], streamId?: number): void {
     const { counters } = this.endpoint;
     counters.datagramsSent += 1;
     const bytes = sizeOf(frames);
     counters.bytesSent += bytes;
     this.endpoint.stack.onSent();
-    this.path.send(() => {
+    const deliver = (): void => {
       // A closed connection does not retransmit after a partition.
       const isLost = this.isLost || (this.state === 'closed' && this.endpoint.network.isCut(this.local, this.remote));
       if (isLost) return;
       if (this.other === undefined) this.unread.push(frames);
       else if (this.initiator && this.unreachableCauses.has('gone')) this.endpoint.network.reset(this);
       else this.other.receive(frames);
-    }, bytes);
+    };
+    this.path.send(deliver, bytes, streamId);
   }
 
   /** Schedules a retransmission. Closing the connection or {@link onHelloRead} cancels it. */

@@ -37,5 +37,14 @@ export function sizeOf(frames: readonly Frame[]): number {
   return size;
 }
 
+/** The stream within which a frame keeps its order; `undefined` for the frames that open and close a connection. */
+export function streamIdOf(frame: Frame): number | undefined {
+  if (frame.type === 'stream' || frame.type === 'reset' || frame.type === 'stop') return frame.id;
+  const isCredit = frame.type === 'acknowledged' || frame.type === 'consumed' || frame.type === 'streamsEnded';
+  return isCredit ? CREDITS_ID : undefined;
+}
+
+/** Credits wait for no stream. */
+const CREDITS_ID = -1;
 const PACKET_BYTES = 40;
 const FRAME_BYTES = 8;

@@ -11,9 +11,11 @@ export interface MemoryNetworkOptions {
   readonly latencyMs: number;
   /**
    * Returns an extra delay for one packet in milliseconds, for example to model a retransmission or a router's
-   * queue. The packets of a connection still arrive in order. Default: none.
+   * queue. The packets of a connection still arrive in order, unless `independentStreams` is set. Default: none.
    */
   readonly extraDelayMs?: ((from: SocketAddress, to: SocketAddress, bytes?: number) => number) | undefined;
+  /** Whether a delayed packet blocks only its own stream, as in QUIC, and not its connection. Default: false. */
+  readonly independentStreams?: boolean | undefined;
   /**
    * Returns the delay in milliseconds from the end of a partition until the held packets are retransmitted. QUIC backs
    * off exponentially, so this can be as long as they were held. Default: 0.

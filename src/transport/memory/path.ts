@@ -11,8 +11,8 @@ export interface PathOptions {
 }
 
 /**
- * Carries the packets of one connection in one direction. It delivers them in order once their delay has passed, all
- * due packets in the same event-loop iteration. During a partition packets are held, which models retransmission.
+ * Carries the packets of one connection in one direction. It delivers them once their delay has passed, all due
+ * packets in the same event-loop iteration. During a partition packets are held, which models retransmission.
  */
 export class MemoryPath {
   private readonly options: PathOptions;
@@ -20,7 +20,6 @@ export class MemoryPath {
   private timer: Timer | undefined;
   private scheduled = false;
   private heldSinceMs: number | undefined;
-  private lastArrivalMs = 0;
   /** Whether packets are waiting for their retransmission timeout. */
   private isResending = false;
 
@@ -32,20 +31,23 @@ export class MemoryPath {
     return this.waiting.length === 0;
   }
 
-  send(deliver: () => void, bytes = 0): void {
+  /** A packet with a `streamId` may overtake those of other streams. All other packets keep their order. */
+  send(deliver: () => void, bytes = 0, streamId?: number): void {
     const { clock, delayMs } = this.options;
     const arrivalMs = clock.nowMs() + delayMs(bytes);
     if (this.isResending) this.resendBy(arrivalMs);
-    this.lastArrivalMs = Math.max(this.lastArrivalMs, arrivalMs);
-    this.waiting.push({ atMs: this.lastArrivalMs, deliver });
+    const previous = this.waiting.findLastIndex(
+      (other) => other.atMs <= arrivalMs || !areIndependent(other.streamId, streamId),
+    );
+    const atMs = Math.max(arrivalMs, this.waiting[previous]?.atMs ?? 0);
+    this.waiting.splice(previous + 1, 0, { atMs, streamId, deliver });
+    if (previous < 0) this.cancelTimer();
     this.schedule();
   }
 
   hold(): void {
     this.heldSinceMs ??= this.options.clock.nowMs();
-    this.timer?.cancel();
-    if (this.timer !== undefined) this.scheduled = false;
-    this.timer = undefined;
+    this.cancelTimer();
   }
 
   release(): void {
@@ -55,7 +57,6 @@ export class MemoryPath {
     this.heldSinceMs = undefined;
     this.isResending = !this.isEmpty && delayMs > 0;
     if (this.isResending) for (const packet of this.waiting) packet.atMs = Math.max(packet.atMs, nowMs + delayMs);
-    this.lastArrivalMs = Math.max(this.lastArrivalMs, this.waiting.at(-1)?.atMs ?? 0);
     this.schedule();
   }
 
@@ -63,7 +64,10 @@ export class MemoryPath {
   private resendBy(atMs: number): void {
     this.isResending = false;
     for (const packet of this.waiting) packet.atMs = Math.min(packet.atMs, atMs);
-    this.lastArrivalMs = this.waiting.at(-1)?.atMs ?? 0;
+    this.cancelTimer();
+  }
+
+  private cancelTimer(): void {
     this.timer?.cancel();
     if (this.timer !== undefined) this.scheduled = false;
     this.timer = undefined;
@@ -97,7 +101,12 @@ export class MemoryPath {
 
 interface ScheduledPacket {
   atMs: number;
+  readonly streamId: number | undefined;
   readonly deliver: () => void;
+}
+
+function areIndependent(a: number | undefined, b: number | undefined): boolean {
+  return a !== undefined && b !== undefined && a !== b;
 }
 
 /** Returns the same key for all forms of an address; `localhost` means 127.0.0.1. */
