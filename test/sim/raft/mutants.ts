@@ -1,12 +1,31 @@
-import type { Mutant } from '../mutation.js';
+import { FollowerProgress } from '../../../src/raft/core/replication/progress.js';
+import type { LogIndex } from '../../../src/raft/index.js';
+import { type Mutant, replace } from '../mutation.js';
 import type { DriverFaults } from './sim-host.js';
 import type { WorldOptions } from './sim-world.js';
 
 /** Bugs that real Raft implementations have had. The simulation must detect each. */
-export interface RaftMutant extends Omit<Mutant, 'install'> {
+export interface RaftMutant extends Omit<Mutant, 'install'>, Partial<Pick<Mutant, 'install'>> {
   readonly faults?: DriverFaults;
   readonly rules?: NonNullable<WorldOptions['rules']>;
 }
+
+/** Whole clusters must detect this bug too. */
+export const REPEATS_PROBES: Mutant = {
+  name: 'sends its entries again after every heartbeat',
+  breaks: /twice on one connection/,
+  install: () => {
+    const { answered } = FollowerProgress.prototype;
+    return replace(
+      FollowerProgress.prototype,
+      'answered',
+      function repeat(this: FollowerProgress, round: number, lastIndex: LogIndex) {
+        answered.call(this, round, lastIndex);
+        this.mayProbeWithEntries = true;
+      },
+    );
+  },
+};
 
 export const MUTANTS: readonly RaftMutant[] = [
   { name: 'acknowledges before it is durable', breaks: /durable log:/, faults: { acknowledgesEarly: true } },
@@ -55,4 +74,5 @@ export const MUTANTS: readonly RaftMutant[] = [
     breaks: /linearizable reads: a lease read/,
     rules: { mayUseLease: () => true },
   },
+  REPEATS_PROBES,
 ];

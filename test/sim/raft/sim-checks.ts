@@ -162,6 +162,11 @@ export function inside(core: RaftCore): RaftNode {
   return Reflect.get(core, 'node') as RaftNode;
 }
 
+/** The entries of a message that must cross a connection only once. A probe may repeat a no-op, which has no data. */
+export function payloadOf(message: RaftMessage): readonly LogEntry[] {
+  return message.type === 'appendRequest' ? message.entries.filter(({ data }) => data.length > 0) : [];
+}
+
 function hashOf(data: Uint8Array): number {
   return systemCrc32(data) ^ data.length;
 }

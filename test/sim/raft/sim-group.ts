@@ -147,7 +147,7 @@ class GroupEngine implements SimEngine {
     if (!this.group.leadership.isLeading) return false;
     this.noise += 1;
     const settle = { resolve: () => undefined, reject: () => undefined };
-    this.group.submit(noiseCommand(this.noise), { timeoutMs: TIMEOUT_MS }, settle);
+    this.group.submit(noiseCommand(this.noise, this.parts.host.shape), { timeoutMs: TIMEOUT_MS }, settle);
     return true;
   }
 

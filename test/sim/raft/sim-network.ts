@@ -6,6 +6,7 @@ import type { SimEvents } from './sim-events.js';
 import type { SimMember } from './sim-member.js';
 import type { SimShape } from './sim-shape.js';
 import { moveSnapshot } from './sim-snapshots.js';
+import { SimStreams } from './sim-streams.js';
 
 /** How many messages are buffered for a paused process. */
 const BUFFERED_MESSAGES_MAX = 200;
@@ -22,6 +23,7 @@ export class SimNetwork {
   private readonly members: ReadonlyMap<MemberId, SimMember>;
   private readonly counts: SimCounts;
   private readonly buffered = new Map<SimMember, number>();
+  private readonly streams: SimStreams | undefined;
 
   constructor(
     events: SimEvents,
@@ -35,10 +37,15 @@ export class SimNetwork {
     this.shape = shape;
     this.members = members;
     this.counts = counts;
+    this.streams = shape.link && new SimStreams(this, events, random.fork('streams'), shape.link);
   }
 
   send(from: MemberId, message: RaftMessage): void {
     this.counts.messages += 1;
+    if (this.streams !== undefined) {
+      this.streams.send(this.members.get(from) as SimMember, this.members.get(message.to), message);
+      return;
+    }
     const copies = this.chance(this.shape.repeats) ? 2 : 1;
     for (let copy = 0; copy < copies; copy += 1) {
       this.carry(from, message.to, (target) => target.receive(from, message));

@@ -1,5 +1,6 @@
-import { encodeRequest } from '../../../src/metadata/index.js';
+import { encodeRequest, type KvCommand } from '../../../src/metadata/index.js';
 import type { ReadMode } from '../../../src/raft/core/message.js';
+import type { SimShape } from './sim-shape.js';
 
 /** A client request to a member. */
 export type Question =
@@ -38,9 +39,19 @@ export function decodeBatch(payload: Uint8Array): Uint8Array[] {
   return commands;
 }
 
-/** The `count`th filler command, which belongs to no client. Some are large, to fill segments. */
-export function noiseCommand(count: number): Uint8Array {
+/** The `count`th filler command, which belongs to no client. Some are large, to fill segments or a link. */
+export function noiseCommand(count: number, { link }: SimShape): Uint8Array {
+  if (link !== undefined && count % 16 === 1)
+    return encodeRequest({ command: LARGE, origin: 'user', session: undefined });
   const value = Buffer.alloc(count % 8 === 0 ? 3_000 : 8, count);
   const command = { type: 'put', key: `noise${count % 3}`, value, lease: 0, returnPrevious: false } as const;
   return encodeRequest({ command, origin: 'user', session: undefined });
 }
+
+/** Takes three heartbeat intervals on the slowest link. It only compares its value, so that snapshots stay small. */
+const LARGE: KvCommand = {
+  type: 'txn',
+  compare: [{ target: 'value', key: 'noise', operator: '=', operand: Buffer.alloc(48_000) }],
+  thenOps: [],
+  elseOps: [],
+};

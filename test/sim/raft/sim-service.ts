@@ -61,7 +61,7 @@ export class SimService {
   /** A filler command, alone in its entry. */
   proposeNoise(): boolean {
     this.noise += 1;
-    const bytes = noiseCommand(this.noise);
+    const bytes = noiseCommand(this.noise, this.host.shape);
     return this.core.propose([encodeBatch([bytes])], this.member.nowMs()).isAccepted;
   }
 

@@ -1,5 +1,6 @@
 import type { Prng } from '../../../src/base/index.js';
 import type { RaftOptions } from '../../../src/raft/core/options.js';
+import { drawLink, type LinkShape } from '../bottleneck/lossy-link.js';
 
 /** The parameters of one run, derived once from its seed. */
 export interface SimShape {
@@ -10,6 +11,8 @@ export interface SimShape {
   readonly loss: number;
   readonly repeats: number;
   readonly delayMsMax: number;
+  /** With a link, Raft's messages travel on reliable streams (see `SimStreams`), and some entries are large. */
+  readonly link: LinkShape | undefined;
   readonly diskMsMax: number;
   readonly clients: number;
   readonly keys: number;
@@ -48,12 +51,20 @@ export function drawShape(random: Prng): SimShape {
     loss,
     repeats,
     delayMsMax,
+    link: isDuel ? undefined : drawShortLink(random.fork('link')),
     diskMsMax,
     clients: 3 + random.int(4),
     keys: 1 + random.int(4),
     isSleepy,
     options,
   };
+}
+
+/** Timeouts are shorter here than by default, and so are the delays of a link. */
+function drawShortLink(random: Prng): LinkShape | undefined {
+  if (!random.chance(0.3)) return undefined;
+  const link = drawLink(random);
+  return { ...link, rttMs: link.rttMs / 5, queueMs: link.queueMs / 5 };
 }
 
 const MiB = 2 ** 20;
