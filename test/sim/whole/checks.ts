@@ -83,6 +83,20 @@ export class Checks {
     if (!isNew) this.fail(`a write of ${client.id} failed although a majority has room: ${message}`);
   }
 
+  /** A lease is lost only if a fault has separated its holder from the leader, or the leader from its majority. */
+  leaseLost(holder: ClientMachine, ttlMs: number): void {
+    const { world } = this;
+    const { leader, sinceMs: leadingSinceMs } = this.leadership;
+    const { directors, sinceMs } = bestMajority(world);
+    const settledMs = (some: readonly DirectorMachine[]) => Math.max(sinceMs, settledSinceMs(world, [holder, ...some]));
+    const latestMs = world.nowMs - ttlMs - WRITE_WAIT_MS;
+    const hasLeader = leader !== undefined && Math.max(leadingSinceMs, settledMs([leader, ...directors])) <= latestMs;
+    // Without a fault, a change of the leader is no excuse either. After one, its first entry may wait for large ones.
+    if (hasLeader || settledMs(world.directors) <= world.links.agoMs(ttlMs + WRITE_WAIT_MS + WRITE_GAP_MS)) {
+      this.fail(`${holder.id} has lost its lease although no fault has separated it from the leader`);
+    }
+  }
+
   /** Checks that calls reported as not executed never ran, and that non-idempotent calls ran at most once. */
   checkExecutions(): void {
     const { records, executed } = this.world.calls;
@@ -120,7 +134,7 @@ export class Checks {
     for (const client of world.clients) {
       const togetherMs = togetherSinceMs(world, [client, ...directors]);
       const sinceWriteMs = Math.max(togetherMs, client.joinedMs, world.progress.tryingSinceMs(client.id));
-      if (sinceWriteMs > world.nowMs - WRITE_GAP_MS) continue;
+      if (sinceWriteMs > world.links.agoMs(WRITE_GAP_MS)) continue;
       this.fail(`${client.id} and a majority are well and connected, but nothing was written for ${WRITE_GAP_MS} ms`);
     }
   }
@@ -132,7 +146,7 @@ export class Checks {
   private lookForSlowWrites({ directors, sinceMs }: Majority): void {
     const { world, leadership } = this;
     const { leader } = leadership;
-    const latestMs = world.nowMs - WRITE_WAIT_MS;
+    const latestMs = world.links.agoMs(WRITE_WAIT_MS);
     if (directors.length === 1) return;
     if (leader === undefined || !directors.includes(leader) || Math.max(sinceMs, leadership.sinceMs) > latestMs) return;
     for (const { client: name, key, input, invokedAt } of world.history.waiting) {

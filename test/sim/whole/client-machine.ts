@@ -5,7 +5,8 @@ import type { WorkerChange } from '../../../src/registry/index.js';
 import { Machine, NO_TLS } from './machine.js';
 import { startCalls } from './use/calls.js';
 import { startKeys } from './use/keys.js';
-import { startLocks } from './use/locks.js';
+import { startLargeValues } from './use/large-values.js';
+import { holdOwnLock, holdStandbyLock, startLocks } from './use/locks.js';
 import { startOldReads } from './use/old-reads.js';
 import { startWatches } from './use/watches.js';
 
@@ -66,6 +67,10 @@ export class ClientMachine extends Machine {
     startWatches(user);
     startLocks(user);
     startOldReads(user);
+    if (this.world.options.hasStandby === true) holdStandbyLock(user);
+    if (this.world.options.link === undefined) return;
+    if (this === this.world.clients[0]) startLargeValues(user);
+    else holdOwnLock(user);
   }
 
   protected async finish(timeoutMs: number): Promise<void> {

@@ -9,8 +9,7 @@ import type { Machine } from './machine.js';
 import { OUTAGES_COUNT, type OutageResult } from './outages.js';
 import { replayCommand } from './replay.js';
 import { shrinkFaults } from './shrink.js';
-import { faultsOf, simulateWhole } from './simulate.js';
-import { World } from './world.js';
+import { faultsOf, simulateWhole, worldOf } from './simulate.js';
 
 export interface ClusterCommand {
   readonly seeds: number;
@@ -100,7 +99,7 @@ function outageOf(number: number, runs: number): Promise<OutageResult> {
 
 /** Shrinks the faults of a failing seed to the necessary ones, and prints how to reproduce the run with them. */
 async function explain(seed: number): Promise<void> {
-  const all = faultsOf(new World(seed));
+  const all = faultsOf(worldOf(seed));
   print(`sim: looking for the smallest list of the ${all.length} faults that still fails`);
   const left = await shrinkFaults(all, (faults) => fails(seed, faults));
   for (const { atMs, kind, forMs, choice } of left) print(`sim:   ${choice}: ${kind} at ${atMs} ms for ${forMs} ms`);
@@ -116,7 +115,7 @@ async function fails(seed: number, faults: readonly Fault[]): Promise<boolean> {
 }
 
 async function repeat(seed: number, numbers: readonly number[] | undefined, log: boolean): Promise<number> {
-  const all = faultsOf(new World(seed));
+  const all = faultsOf(worldOf(seed));
   const faults = numbers === undefined ? all : all.filter((_, index) => numbers.includes(index));
   try {
     const counts = await simulateWhole({ seed, faults, ...(log && { logger: printingLogger }) });

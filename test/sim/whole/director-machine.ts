@@ -11,6 +11,7 @@ import type { GroupId, ReplicatedGroup } from '../../../src/raft/index.js';
 import type { ProcessName, ProcessTable } from '../../../src/storage/disk/index.js';
 import { SimulatedDisk } from '../../../src/testing/index.js';
 import { promptDeflate } from '../../support/prompt-deflate.js';
+import { watchAppends } from './appends.js';
 import { LogWitness } from './log-witness.js';
 import { Machine, NO_TLS } from './machine.js';
 import type { RaftSafety } from './raft-safety.js';
@@ -161,6 +162,7 @@ export class DirectorMachine extends Machine {
     void director.failed.then((error) => this.onFailed(life, error));
     await director.begin();
     this.isServing = true;
+    if (this.cluster !== undefined) watchAppends(this, this.cluster.network);
     this.onServing();
   }
 
@@ -194,7 +196,7 @@ export class DirectorMachine extends Machine {
   }
 
   private witnessed(id: GroupId, stores: GroupStores): GroupStores {
-    const witness = this.witnesses.get(id) ?? new LogWitness(this.safetyOf(id), () => this.isRotten);
+    const witness = this.witnesses.get(id) ?? new LogWitness(this.safetyOf(id), () => this.isRotten, id === 0);
     this.witnesses.set(id, witness);
     witness.watch(stores.store, (message) => this.world.checks.fail(`${this.id}: ${message}`));
     return stores;

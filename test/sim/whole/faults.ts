@@ -9,7 +9,7 @@ import type { World } from './world.js';
 /** One fault and its duration. The faults of a run are generated in advance, so that the list can be shrunk. */
 export interface Fault {
   readonly atMs: number;
-  readonly kind: FaultKind | SlowdownKind | 'unready';
+  readonly kind: FaultKind | SlowdownKind | 'unready' | 'strand';
   readonly forMs: number;
   /** Determines its target and details. */
   readonly choice: string;
@@ -133,6 +133,9 @@ export class Faults {
       case 'unready':
         this.makeUnready(random, forMs);
         return;
+      case 'strand':
+        this.strand(forMs);
+        return;
       default:
         this.slowDown(kind, random, forMs);
     }
@@ -143,6 +146,21 @@ export class Faults {
     const worker = workers[random.int(workers.length)] as WorkerMachine;
     worker.setReady(false);
     this.until(forMs, () => worker.setReady(true));
+  }
+
+  /**
+   * The leader and the holder of the standby lock are cut off from all others. For a moment the leader still confirms
+   * renewals, which no later leader finds in its log.
+   */
+  private strand(forMs: number): void {
+    const { world } = this;
+    const stranded = world.machines.filter((each) => each === world.leader || each === world.standbyLocks.holder);
+    for (const other of world.machines.filter((each) => !stranded.includes(each))) {
+      for (const machine of stranded) {
+        this.until(forMs, world.cut(machine, other));
+        this.until(forMs, world.cut(other, machine));
+      }
+    }
   }
 
   /** Nothing dies, but the directors learn late or never that the workers are alive. */

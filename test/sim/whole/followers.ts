@@ -18,7 +18,7 @@ export class Followers {
     const index = leader?.metadata?.group.appliedIndex;
     if (leader === undefined || index === undefined) return undefined;
     applied.push({ atMs: world.nowMs, index });
-    const latestMs = world.nowMs - BEHIND_MS;
+    const latestMs = world.links.agoMs(BEHIND_MS);
     while ((applied[1]?.atMs ?? Number.POSITIVE_INFINITY) <= latestMs) applied.shift();
     const [earlier] = applied;
     if (earlier === undefined || earlier.atMs > latestMs) return undefined;

@@ -22,3 +22,6 @@ export const LONGEST_LEASE_MS = leaseFor(lease.ttlMs, Number.POSITIVE_INFINITY);
  * stay this long.
  */
 export const KNOWN_MS = 5_000;
+
+/** A client abandons a connection whose other side was lost after `rpc.silenceMs`, which is 5 s. */
+export const SILENCE_MS = 6_000;

@@ -1,3 +1,5 @@
+import { decodeByteList } from '../../../src/base/index.js';
+import { decodeRequest } from '../../../src/metadata/protocol/command-decoder.js';
 import type { HardState, LogBatch, LogEntry, LogStore } from '../../../src/raft/index.js';
 import type { RaftSafety } from './raft-safety.js';
 
@@ -7,6 +9,8 @@ export class LogWitness {
   private readonly isRotten: () => boolean;
   /** The terms of the entries that the log holds now, durable or not. */
   private readonly terms = new Map<number, number>();
+  /** The entry of each write, by its session and sequence number; `undefined` unless this is the metadata's log. */
+  private readonly writes: Map<string, Pick<LogEntry, 'index' | 'term'>> | undefined;
   /** The index before the first entry. */
   private base = 0;
   private end = 0;
@@ -17,9 +21,10 @@ export class LogWitness {
   private before: { readonly index: number; readonly state: HardState | undefined } = { index: 0, state: undefined };
   private isInWrite = false;
 
-  constructor(safety: RaftSafety, isRotten: () => boolean = () => false) {
+  constructor(safety: RaftSafety, isRotten: () => boolean = () => false, isMetadata = false) {
     this.safety = safety;
     this.isRotten = isRotten;
+    this.writes = isMetadata ? new Map() : undefined;
   }
 
   /** @param fail called with the violation */
@@ -74,6 +79,7 @@ export class LogWitness {
 
   private restart(base: number, term?: number): void {
     this.terms.clear();
+    this.writes?.clear();
     if (term !== undefined) this.terms.set(base, term);
     this.base = base;
     this.end = base;
@@ -86,8 +92,26 @@ export class LogWitness {
       if (this.end !== index - 1 && this.end !== this.base) fail(`entry ${index} follows entry ${this.end}`);
       const wrong = this.safety.added(entry, this.terms.get(index - 1));
       if (wrong !== undefined) fail(wrong);
+      this.checkWrites(entry, fail);
       this.terms.set(index, term);
       this.end = index;
+    }
+  }
+
+  /** A log holds a write once, however often its client has sent it. A retry leaves only its stamp, on a `timeToLive`. */
+  private checkWrites({ index, term, type, data }: LogEntry, fail: (message: string) => void): void {
+    if (this.writes === undefined || type !== 'commands') return;
+    for (const bytes of decodeByteList(data) ?? []) {
+      const { session, command } = decodeRequest(bytes);
+      if (session === undefined || command.type === 'timeToLive') continue;
+      const name = `write ${session.sequence} of session ${session.id}`;
+      const first = this.writes.get(name);
+      if (first !== undefined && this.terms.get(first.index) === first.term) {
+        fail(
+          `${name}, of ${bytes.length} bytes, is appended twice: at ${first.index}/${first.term} and ${index}/${term}`,
+        );
+      }
+      this.writes.set(name, { index, term });
     }
   }
 

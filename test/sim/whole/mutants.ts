@@ -2,8 +2,12 @@ import { type Clock, FlotillaError, RpcError } from '../../../src/base/index.js'
 import { DemotedWorkers } from '../../../src/client/workers/demoted-workers.js';
 import type { RemoteWorker } from '../../../src/client/workers/remote-worker.js';
 import { DirectorSearch } from '../../../src/director/members/director-search.js';
+import { CommandCall } from '../../../src/metadata/client/requests/command-call.js';
 import { ClusterTime } from '../../../src/metadata/machine/cluster-time.js';
+import { SessionRetryFilter } from '../../../src/metadata/machine/retry-filter.js';
+import { LeaseDeadlines } from '../../../src/metadata/store/lease-deadlines.js';
 import { LeaseExpirer } from '../../../src/metadata/store/lease-expirer.js';
+import { LeaseKeeper } from '../../../src/metadata/store/lease-keeper.js';
 import type { RaftNode } from '../../../src/raft/core/node.js';
 import { RaftCore } from '../../../src/raft/core/raft-core.js';
 import { CommandRouter, ForwardedCommands } from '../../../src/raft/group/proposals/command-router.js';
@@ -16,6 +20,7 @@ import { ClientLane } from '../../../src/rpc/channel/lane.js';
 import { CallCarrier, methodRef, type NodeChannel } from '../../../src/rpc/index.js';
 import { DataDirLock, type DiskFile, type FileSystem } from '../../../src/storage/disk/index.js';
 import { type Mutant, replace, replaceGetter } from '../mutation.js';
+import { REPEATS_PROBES } from '../raft/mutants.js';
 
 export const MUTANTS: readonly Mutant[] = [
   {
@@ -155,6 +160,42 @@ export const MUTANTS: readonly Mutant[] = [
       replace(DemotedWorkers.prototype, 'check', function endAll(this: { readonly workers: Set<RemoteWorker> }) {
         return [...this.workers].filter(({ lapse }) => lapse !== undefined);
       }),
+  },
+  REPEATS_PROBES,
+  {
+    name: 'appends every retry of a write',
+    breaks: /is appended twice/,
+    install: () => replace(SessionRetryFilter.prototype, 'shorten', (commands: Uint8Array) => commands),
+  },
+  {
+    name: 'restarts an attempt after 5 s, whatever its progress',
+    breaks: /were sent for each byte committed/,
+    install: () => {
+      const { send } = CommandCall.prototype as unknown as { send(timeoutMs: number): void };
+      return replace(CommandCall.prototype, 'send', function hurry(this: CommandCall, timeoutMs: number) {
+        send.call(this, Math.min(timeoutMs, 5_000));
+      });
+    },
+  },
+  {
+    name: 'lets lease renewals wait behind large values',
+    breaks: /has lost its lease although no fault/,
+    install: () => replace(LeaseKeeper.prototype, 'confirm', async () => undefined),
+  },
+  {
+    name: 'goes by the logged deadlines of leases after an election',
+    breaks: /got the lock with token \d+ while c\d still holds it/,
+    install: () => {
+      const { deadlineOf } = LeaseDeadlines.prototype;
+      return replace(
+        LeaseDeadlines.prototype,
+        'deadlineOf',
+        function inheritNothing(this: LeaseDeadlines, lease: never) {
+          Reflect.set(this, 'startMs', Number.NEGATIVE_INFINITY);
+          return deadlineOf.call(this, lease);
+        },
+      );
+    },
   },
 ];
 

@@ -1,6 +1,7 @@
 import type { Prng } from '../../../src/base/index.js';
 import type { Options } from '../../../src/config/index.js';
 import { COMMAND_LEVEL } from '../../../src/metadata/index.js';
+import type { LinkShape } from '../bottleneck/lossy-link.js';
 
 /** The configuration and fault kinds of one run, derived once from its seed. */
 export interface WorldOptions {
@@ -9,6 +10,10 @@ export interface WorldOptions {
   readonly clients: number;
   readonly latencyMsMax: number;
   readonly lossRate: number;
+  /** The links between near and far machines. Without them, bandwidth is unlimited, and no client writes large values. */
+  readonly link?: LinkShape;
+  /** Whether all clients wait for a lock that its holder never releases, and the holder is cut off together with the leader. */
+  readonly hasStandby?: boolean;
   readonly diskMsMax: number;
   /** Size of the largest value that is written. With large values the log soon needs another file. */
   readonly valueBytesMax: number;

@@ -3,6 +3,7 @@ import type { World } from './world.js';
 /** When clients last made progress. */
 export class Progress {
   writes = 0;
+  largeWrites = 0;
   reads = 0;
   lastWriteMs = 0;
   private readonly writesMs: number[] = [];

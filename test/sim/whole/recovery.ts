@@ -4,7 +4,7 @@ import type { WorkerRecord } from '../../../src/registry/index.js';
 import type { ClientMachine } from './client-machine.js';
 import type { DirectorMachine } from './director-machine.js';
 import { growthOf } from './growth.js';
-import { REGISTERED_MS, WRITE_GAP_MS } from './limits.js';
+import { REGISTERED_MS, SILENCE_MS, WRITE_GAP_MS } from './limits.js';
 import { type CallRecord, hasFailed } from './use/calls.js';
 import { KEY_PREFIX } from './use/keys.js';
 import { entryText } from './use/old-reads.js';
@@ -48,7 +48,7 @@ export async function demandRecovery(world: World): Promise<void> {
   await world.run(CALM_MS);
   checkGoodWeather(world, world.calls.records.slice(callsBefore));
   world.isQuiet = true;
-  await world.run(QUIET_MS, () => world.history.waiting.length === 0 && world.calls.isIdle);
+  await world.runWithTransfers(QUIET_MS, () => world.history.waiting.length === 0 && world.calls.isIdle);
   await demand(world, BACK_MS, 'all directors have applied the same log', () => {
     const indexes = world.directors.map((director) => director.metadata?.group.appliedIndex);
     return new Set(indexes).size === 1;
@@ -98,7 +98,7 @@ function checkGoodWeather(world: World, calls: readonly CallRecord[]): void {
 
 async function demand(world: World, maxMs: number, what: string | (() => string), isSo: () => boolean): Promise<void> {
   const startMs = world.nowMs;
-  if (await world.run(maxMs, isSo)) return;
+  if (await world.runWithTransfers(maxMs, isSo)) return;
   world.checks.fail(
     `all faults have ended, but not within ${Math.round(world.nowMs - startMs)} ms: ${typeof what === 'string' ? what : what()}; ${stateOf(world)}`,
   );
@@ -130,7 +130,7 @@ async function checkWatches(world: World): Promise<void> {
     return undefined;
   };
   await world.run(TOLD_MS);
-  await world.run(BACK_MS, () => problem() === undefined);
+  await world.runWithTransfers(BACK_MS, () => problem() === undefined);
   const wrong = problem() ?? problemOfOldReads(world, truth, fromRevision);
   if (wrong !== undefined) world.checks.fail(wrong);
 }
@@ -169,8 +169,6 @@ export function stateOf(world: World): string {
 const BACK_MS = 15_000;
 /** The longest admin operation is replacing a director, where every step may need a retry. */
 const ORDER_MS = 60_000;
-/** A client abandons a connection whose other side was lost after `rpc.silenceMs`, which is 5 s. */
-const SILENCE_MS = 6_000;
 /** A handshake that began during a cut times out, and the next one follows after `reconnect.maxMs` at most. */
 const RECONNECT_MS = 10_000;
 const CALM_MS = 3_000;

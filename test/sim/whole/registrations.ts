@@ -31,7 +31,7 @@ export class Registrations {
     if (term > this.newest.term) this.newest = { term, sinceMs: world.nowMs };
     const records = leader.director.workers();
     const registered = new Map(records.map(({ id, instance }) => [id as string, instance]));
-    const latestMs = world.nowMs - REGISTERED_MS;
+    const latestMs = world.links.agoMs(REGISTERED_MS);
     const isSettled = directors.includes(leader) && Math.max(sinceMs, this.newest.sinceMs) <= latestMs;
     for (const worker of world.workers) {
       const instance = worker.worker?.instance;

@@ -1,10 +1,13 @@
+import { Prng } from '../../../src/base/index.js';
 import { checkKvHistory, type KvOperation } from '../../../src/testing/index.js';
+import { drawLink } from '../bottleneck/lossy-link.js';
 import { Violation } from './checks.js';
 import { drawFaults, drawLongFault, type Fault, Faults } from './faults.js';
 import { LONGEST_LEASE_MS } from './limits.js';
 import type { WorldOptions } from './options.js';
 import { usePlainSignals } from './plain-signals.js';
 import { demandRecovery } from './recovery.js';
+import { demandLargeWrite } from './use/large-values.js';
 import { WorkerMachine } from './worker-machine.js';
 import { World } from './world.js';
 
@@ -22,6 +25,9 @@ export type WholeCounts = Record<
   | 'calls'
   | 'failedCalls'
   | 'writes'
+  | 'largeWrites'
+  | 'bytesSent'
+  | 'bytesCommitted'
   | 'reads'
   | 'oldReads'
   | 'locks'
@@ -46,7 +52,7 @@ export async function simulateWhole(run: WholeRun): Promise<WholeCounts> {
 }
 
 async function simulate({ seed, options, faults: given, logger }: WholeRun): Promise<WholeCounts> {
-  const world = new World(seed, options, logger);
+  const world = worldOf(seed, options, logger);
   for (const machine of world.machines) machine.start();
   const isReady = () =>
     world.leader?.director?.workers().length === world.workers.length &&
@@ -62,6 +68,7 @@ async function simulate({ seed, options, faults: given, logger }: WholeRun): Pro
   await world.run(FAULTY_MS);
   faults.end();
   await demandRecovery(world);
+  const { bytesSent, bytesCommitted } = await demandLargeWrite(world);
   checkKeys(world, world.history.close());
   world.checks.checkExecutions();
   world.checks.assertNone();
@@ -70,6 +77,9 @@ async function simulate({ seed, options, faults: given, logger }: WholeRun): Pro
     calls: world.calls.records.length,
     failedCalls: world.calls.records.filter(({ error }) => error !== undefined).length,
     writes: world.progress.writes,
+    largeWrites: world.progress.largeWrites,
+    bytesSent,
+    bytesCommitted,
     reads: world.progress.reads,
     oldReads: world.oldReads.length,
     locks: world.locks.acquired,
@@ -77,6 +87,20 @@ async function simulate({ seed, options, faults: given, logger }: WholeRun): Pro
     faults: planned.length,
     directorsReplaced: world.operator.replaced,
   };
+}
+
+/** The cluster of a seed. Other simulations that use a `World` have neither links nor a standby lock. */
+export function worldOf(seed: number, options?: Partial<WorldOptions>, logger?: World['logger']): World {
+  const links = linkOptionsOf(seed);
+  const hasStandby = new Prng(`standby ${seed}`).chance(links.link === undefined ? 0.1 : 0.3);
+  return new World(seed, { ...links, ...(hasStandby && { hasStandby, clients: 2 }), ...options }, logger);
+}
+
+/** In some clusters the links cause all delay and loss. One client then writes large values, and another holds a lock. */
+function linkOptionsOf(seed: number): Partial<WorldOptions> {
+  const random = new Prng(`links ${seed}`);
+  if (!random.chance(LINK_SHARE)) return {};
+  return { link: drawLink(random), latencyMsMax: 0.5, lossRate: 0, valueBytesMax: 0, clients: 2, pauseFactor: 3 };
 }
 
 /** The directors are upgraded one at a time, during faults. */
@@ -114,9 +138,10 @@ function startWorker(world: World, id: string): WorkerMachine {
 export function faultsOf(world: World): Fault[] {
   const { random, options } = world;
   const faults = drawFaults(random.fork('faults'), options.faults, 0, FAULTY_MS);
-  const { slowdown, hasUnready } = options;
+  const { slowdown, hasUnready, hasStandby, isMemoryFirst } = options;
   if (slowdown !== undefined) faults.push(drawLongFault(random.fork('slowdown'), slowdown, `${faults.length}`));
   if (hasUnready) faults.push(drawLongFault(random.fork('unready'), 'unready', `${faults.length}`));
+  if (hasStandby && !isMemoryFirst) faults.push(drawLongFault(random.fork('strand'), 'strand', `${faults.length}`));
   return faults;
 }
 
@@ -127,6 +152,7 @@ export function checkKeys(world: World, operations: readonly KvOperation[]): voi
   if (verdict === 'undecided') world.checks.fail(`the history of ${keys.join(', ')} is too hard to check`);
 }
 
+const LINK_SHARE = 0.2;
 const FOUNDED_MS = 30_000;
 const FAULTY_MS = 12_000;
 /** Time in which a worker renews its lease. */

@@ -7,6 +7,7 @@ import { Checks } from './checks.js';
 import { ClientMachine } from './client-machine.js';
 import { Cuts } from './cuts.js';
 import { DirectorMachine } from './director-machine.js';
+import { Links } from './links.js';
 import type { Machine } from './machine.js';
 import { Operator } from './operator.js';
 import { drawOptions, type WorldOptions } from './options.js';
@@ -28,6 +29,7 @@ export class World {
   readonly random: Prng;
   readonly options: WorldOptions;
   readonly network: MemoryNetwork;
+  readonly links: Links;
   /** The current members of the cluster. */
   readonly directors: DirectorMachine[] = [];
   private readonly founders: readonly DirectorMachine[];
@@ -40,6 +42,7 @@ export class World {
   readonly calls = new Calls();
   readonly history = new KvHistory();
   readonly locks = new HeldLocks();
+  readonly standbyLocks = new HeldLocks();
   readonly watches: WatchRecord[] = [];
   readonly oldReads: OldRead[] = [];
   readonly lists = new Lists(this);
@@ -67,16 +70,18 @@ export class World {
     this.random = new Prng(`whole ${seed}`);
     this.logger = logger;
     this.options = { ...drawOptions(this.random.fork('options')), ...changes };
-    const { latencyMsMax, lossRate, hasClosedPorts, hasResets } = this.options;
+    const { latencyMsMax, lossRate, hasClosedPorts, hasResets, link } = this.options;
+    this.links = new Links(this.clock, this.random.fork('links'), link);
     const random = this.random.fork('network');
     this.network = createMemoryNetwork({
       clock: this.clock,
       random,
       latencyMs: MIN_LATENCY_MS,
-      extraDelayMs: () => {
+      independentStreams: link !== undefined,
+      extraDelayMs: (from, to, bytes = 0) => {
         // QUIC retransmits a lost packet after about one round trip, or after a timeout if it was the last one.
         const resendMs = random.chance(lossRate) ? (random.chance(0.5) ? 2 : 6) * latencyMsMax + 10 : 0;
-        return random.float() * latencyMsMax + resendMs;
+        return random.float() * latencyMsMax + resendMs + this.links.pass(from.host, to.host, bytes);
       },
       resendDelayMs: (heldMs) => random.float() * heldMs,
       resolve: (host) => (host.endsWith('.sim') ? this.hostOf(host.slice(0, -'.sim'.length)) : host),
@@ -176,6 +181,17 @@ export class World {
     return done;
   }
 
+  /** Like {@link run}, but the time that links need for their bytes does not count, up to `TRANSFERS_MS_MAX`. */
+  async runWithTransfers(maxMs: number, isDone: () => boolean): Promise<boolean> {
+    const startMs = this.nowMs;
+    for (let leftMs = maxMs; this.nowMs - startMs < maxMs + TRANSFERS_MS_MAX; ) {
+      if (await this.run(leftMs, isDone)) return true;
+      leftMs = startMs - this.links.agoMs(maxMs);
+      if (leftMs < 1) break;
+    }
+    return false;
+  }
+
   /**
    * Expects an operation of a machine to end within its timeout. Time during which the machine is paused or starved
    * does not count.
@@ -223,6 +239,8 @@ export class World {
 }
 
 const MIN_LATENCY_MS = 0.1;
+/** Ends a run whose transfers never do. */
+const TRANSFERS_MS_MAX = 120_000;
 /** How long a call may exceed its timeout. */
 const TOLERANCE_MS = 300;
 const CLOCK_TOLERANCE = 1.1;

@@ -92,12 +92,11 @@ export class Lists {
     for (const addition of waiting) {
       const { text, director, startedMs, overtakenMs = Number.POSITIVE_INFINITY } = addition;
       const healthyMs = Math.max(sinceMs, this.leadership.sinceMs, settledSinceMs(world, [director, ...directors]));
-      const dueMs = Math.min(
-        Math.max(healthyMs, startedMs) + ANSWER_MS,
-        Math.max(healthyMs, overtakenMs) + OVERTAKEN_MS,
-      );
+      const isDue =
+        Math.max(healthyMs, startedMs) <= world.links.agoMs(ANSWER_MS) ||
+        Math.max(healthyMs, overtakenMs) <= world.links.agoMs(OVERTAKEN_MS);
       if (!director.isUp || !text.startsWith(`${director.id}-${director.lives}-`)) waiting.delete(addition);
-      else if (dueMs <= world.nowMs)
+      else if (isDue)
         return `${text} has waited for ${Math.round(world.nowMs - startedMs)} ms although ${leader.id} leads and is well`;
     }
     return undefined;

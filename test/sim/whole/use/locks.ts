@@ -1,11 +1,16 @@
 import type { MetadataLock } from '../../../../src/metadata/client/recipes/lock.js';
-import type { User } from '../client-machine.js';
+import type { ClientMachine, User } from '../client-machine.js';
 
 /** The locks that clients believe they hold, by client. */
 export class HeldLocks {
   private readonly held = new Map<MetadataLock, User>();
   private lastToken = 0;
   acquired = 0;
+
+  /** The client that has acquired the lock last, unless it has released it. */
+  get holder(): ClientMachine | undefined {
+    return [...this.held.values()][0]?.machine;
+  }
 
   /** @returns the violation, if any */
   add(lock: MetadataLock, user: User): string | undefined {
@@ -53,6 +58,32 @@ export function startLocks(user: User, holders = (): HeldLocks => user.machine.w
     locks.remove(lock);
     next();
     await lock.release().catch(() => undefined);
+  };
+  next();
+}
+
+/** Holds an uncontended lock, whose TTL is shorter than a large value needs on a slow link. */
+export function holdOwnLock(user: User): void {
+  hold(user, `own-${user.machine.id}`, 3_000, new HeldLocks());
+}
+
+/** Holds a contended lock, whose TTL outlasts an election and the grace period of the new leader. */
+export function holdStandbyLock(user: User): void {
+  hold(user, 'standby', 8_000, user.machine.world.standbyLocks);
+}
+
+/** Waits for a lock and never releases it. Starts again when it is lost. */
+function hold(user: User, name: string, ttlMs: number, locks: HeldLocks): void {
+  const { machine, client } = user;
+  const { checks } = machine.world;
+  const next = (): void => void machine.process.setTimer(100, () => void turn().then(next, next));
+  const turn = async (): Promise<void> => {
+    const lock = await client.metadata.lock(name, { ttlMs });
+    if (!lock.isHeld) return;
+    const wrong = locks.add(lock, user);
+    if (wrong !== undefined) checks.fail(`${name}: ${wrong}`);
+    await new Promise((resolve) => lock.lost.addEventListener('abort', resolve));
+    if (user.isAlive()) checks.leaseLost(machine, ttlMs);
   };
   next();
 }
