@@ -7,7 +7,7 @@ import { sample } from '../../../support/sample.js';
 const GiB = 2 ** 30;
 const TOTAL_BYTES = 3 * GiB;
 const CHUNK = Buffer.alloc(65_536, 1);
-/** More than the 4,096 streams whose ids are short. */
+/** More than the 4,096 streams whose ids are short, so quiche 0.18 can stall unless the connection is replaced. */
 const EARLIER_STREAMS = 5_000;
 /** Without progress for this long, a transfer has stalled. */
 const STALLED_MS = 120_000;
@@ -28,7 +28,7 @@ describe('a transfer of 3 GiB on a used, lossy connection', () => {
     it(`does not stall as ${direction === 'upload' ? 'an' : 'a'} ${direction}`, async function () {
       this.timeout(30 * 60_000);
       const random = new Prng(process.env.SEED ?? 'gigabytes');
-      const progress = { bytes: 0, atMs: performance.now(), lost: 0, isDone: false };
+      const progress = { bytes: 0, atMs: 0, lost: 0, isDone: false };
       // The fault needs an offset from 1 GiB and a full congestion window, so the loss begins there.
       Socket.prototype.emit = function (this: Socket, event: string, ...values: unknown[]): boolean {
         const isLost = event === 'message' && progress.bytes > GiB && random.chance(0.02);
@@ -54,6 +54,7 @@ describe('a transfer of 3 GiB on a used, lossy connection', () => {
       const small = (): Promise<number> => transfer(1 + random.int(900));
       for (let opened = 0; opened < EARLIER_STREAMS; opened += 50) await Promise.all(Array.from({ length: 50 }, small));
 
+      progress.atMs = performance.now();
       const large = transfer(TOTAL_BYTES).finally(() => {
         progress.isDone = true;
       });
