@@ -114,7 +114,7 @@ export interface ChannelOptions
   readonly retry?: Partial<RetryOptions> | undefined;
   /** Age after which the connection is replaced, without losing calls. */
   readonly connectionAgeMsMax?: number | undefined;
-  /** Number of calls on dedicated streams after which the connection is replaced in the same way. */
+  /** Number of calls on dedicated streams after which the connection is replaced in the same way. QUIC has a limit of 3,000. */
   readonly connectionStreamsMax?: number | undefined;
 }
 

@@ -78,10 +78,12 @@ export class TlsContext extends EndpointCredentials {
   /** Warns if the certificate works only with some peers or in one direction. @throws FlotillaError `CERT_INVALID` */
   private async selfTest(material: TlsMaterial, config: NativeConfig, packetBytes: number): Promise<void> {
     const cause = material.trustProblem ?? material.usage.asServer ?? material.usage.asClient;
+    if (cause !== undefined) return this.logger.warn({ cause }, 'peers may reject the certificate of this node');
+    if (material.identity.role !== 'client') return await verifyByHandshake(material, config, config);
+    // A client that starts is about to do a real handshake, and may be a short-lived command.
+    if (material === this.material) return;
     // A client's certificate need not be valid for a server.
-    const client = material.identity.role === 'client' ? this.build(material, packetBytes, 'cubic', false) : config;
-    if (cause === undefined) await verifyByHandshake(material, client, config);
-    else this.logger.warn({ cause }, 'peers may reject the certificate of this node');
+    await verifyByHandshake(material, this.build(material, packetBytes, 'cubic', false), config);
   }
 
   private build(

@@ -123,6 +123,8 @@ export class TcpTls extends EndpointCredentials {
     const { trustProblem, usage, identity, names } = material;
     const cause = trustProblem ?? usage.asServer ?? usage.asClient;
     if (cause !== undefined) return this.logger.warn({ cause }, 'peers may reject the certificate of this node');
+    // A client that starts is about to do a real handshake, and may be a short-lived command.
+    if (identity.role === 'client' && material === this.material) return;
     // OpenSSL uses the system clock, but the material was validated against the endpoint's clock, which may differ.
     const failure = realDateMs() <= identity.notAfterMs ? await selfHandshake(material, context) : undefined;
     if (failure === undefined) return;

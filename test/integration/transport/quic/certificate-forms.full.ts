@@ -100,11 +100,9 @@ describeTransports('certificates from CAs other than the development CA', (endpo
     await expectReachable(await serve(await contents()), { usages: ['clientAuth'], dnsName: 'laptop.example' });
   });
 
-  it('are also verified when a client starts or renews them', async () => {
+  it('are also verified when a client renews them', async () => {
     const own = { role: 'client', usages: ['clientAuth'], dnsName: 'laptop.example' } as const;
     const client = await endpoint('client', 'n1', { tls: { ...write(await contents(own)), reloadIntervalMs: 0 } });
-    const tls = write(await contents({ role: 'client', criticalOid: '1.2.3.4' }));
-    await rejects(endpoint('client', 'n1', { tls }), /n1\.crt .*critical extension/, 'CERT_INVALID');
     write(await contents({ ...own, criticalOid: '1.2.3.4' }));
     expect(await client.reloadTls()).to.equal(false);
     write(await contents(own));
