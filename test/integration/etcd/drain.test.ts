@@ -92,6 +92,7 @@ describe('etcd: a draining director', () => {
     const renewal = await accepted(`${urlOf(director)}/v3/lease/keepalive`, 'POST');
     wait.sent.end();
     watch.sent.end('{"create_request":{"key":"aw=="}}');
+    await once(watch.sent, 'response');
     await roundTrip(session);
     const drained = director.drain(ENDLESS);
     renewal.sent.end('{"ID":"7"}');

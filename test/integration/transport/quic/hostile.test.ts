@@ -53,11 +53,9 @@ describe('hostile datagrams', () => {
       await peer.send(garbage, server.address);
       if (i % 100 === 0) expect(await echo(connection, `still serving ${i}`)).to.equal(`still serving ${i}`);
     }
-    await until('all to be counted', () => server.counters.datagramsReceived >= 500);
     const { counters } = server;
-    expect(counters.droppedMalformed + counters.droppedSmallInitial + counters.droppedUnknownConnection).to.be.above(
-      300,
-    );
+    const dropped = () => counters.droppedMalformed + counters.droppedSmallInitial + counters.droppedUnknownConnection;
+    await until('most to be dropped', () => dropped() > 300);
     expect(counters.connectionsAccepted).to.equal(1);
     expect(await echo(connection, 'to the end')).to.equal('to the end');
   });
