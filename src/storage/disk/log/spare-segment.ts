@@ -15,6 +15,7 @@ export class SpareSegment {
   private readonly isAwaited: () => boolean;
   private ready: ReadyFile | undefined;
   private preparing: Promise<void> | undefined;
+  private hasHeadroom = false;
 
   /** @param isAwaited whether writes of the log are waiting for the file */
   constructor(files: FileSystem, recycled: RecycledSegments, isAwaited: () => boolean) {
@@ -98,8 +99,12 @@ export class SpareSegment {
       // When the log waits, the rest takes one flush instead of dozens. A buffer that is only read occupies no memory.
       await toPromise((done) => file.write(Buffer.alloc(sizeBytes - at), at, done));
       await toPromise((done) => file.sync(done));
-      await createDurably(this.files, HEADROOM_NAME, ZEROS.subarray(0, sizeBytes / HEADROOM_DIVISOR));
+      // A log that waits makes do with the headroom that it has.
+      if (!this.hasHeadroom || !this.isAwaited())
+        await createDurably(this.files, HEADROOM_NAME, ZEROS.subarray(0, sizeBytes / HEADROOM_DIVISOR));
+      this.hasHeadroom = true;
     } catch (error) {
+      this.hasHeadroom = false;
       await file.close().catch(ignore);
       if (isDiskFull(error))
         for (const name of [SPARE_NAME, HEADROOM_NAME]) await this.files.remove(name).catch(ignore);
