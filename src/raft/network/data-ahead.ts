@@ -10,7 +10,7 @@
  * drops the append. Raft repairs that like any loss, and a reference is used only once.
  */
 import { type Clock, Denque, type NodeId, type Random, type Timer } from '../../base/index.js';
-import { methodRef, type NodeChannel } from '../../rpc/index.js';
+import { methodRef, type NodeChannel, watchAnswer } from '../../rpc/index.js';
 import type { AppendRequest } from '../core/message.js';
 import type { LogEntry } from '../log-entry.js';
 import type { MessageEnvelope } from './decode-messages.js';
@@ -25,6 +25,7 @@ export const AHEAD_HEADER = 'flotilla-data-ahead';
 export type AppendEnvelope = MessageEnvelope & { readonly message: AppendRequest };
 
 export interface AheadSenderParts {
+  readonly clock: Clock;
   readonly random: Random;
   readonly pacer: PartPacer;
   readonly compressAboveBytes: number;
@@ -93,13 +94,16 @@ export class AheadSender {
   }
 
   private open(channel: NodeChannel): NonNullable<AheadSender['call']> {
-    const { pacer, compressAboveBytes: compress } = this.parts;
+    const { clock, pacer, compressAboveBytes: compress } = this.parts;
     const call = { frames: new FrameQueue(() => undefined, pacer), abort: new AbortController() };
     const options = { priority: 'data', timeoutMs: 0, compress, signal: call.abort.signal } as const;
     const read = async (): Promise<void> => {
       for await (const _ of channel.bidiStream(AHEAD, call.frames, options)) if (this.call === call) this.onConfirmed();
     };
+    // The links may use a connection that the peer has dialed, and then reveal nothing about this one.
+    const watch = watchAnswer(channel, clock);
     const onEnd = (): void => {
+      watch.cancel();
       if (this.call === call) this.abandon();
     };
     read().then(onEnd, onEnd);

@@ -136,6 +136,7 @@ export class Peer implements PeerLinkOwner {
     this.node = node;
     this.batches = { control: new OutgoingBatch(), data: new OutgoingData(network.pacer) };
     this.ahead = new AheadSender({
+      clock: local.clock,
       random: local.random,
       pacer: network.pacer,
       compressAboveBytes: local.options.compressAboveBytes,
@@ -157,7 +158,11 @@ export class Peer implements PeerLinkOwner {
   /** See `RaftNetwork.sendAhead`. */
   async sendAhead(data: Uint8Array): Promise<boolean> {
     const channel = this.isConnected && this.headers?.[AHEAD_HEADER] !== undefined ? this.channelTo() : undefined;
-    if (channel === undefined) return false;
+    // Appends wait for the transfer, so it must not wait for a dial that may never succeed.
+    if (channel?.state !== 'ready') {
+      channel?.connect();
+      return false;
+    }
     this.network.counters.frameBytesSent += data.length;
     return await this.ahead.sendData(channel, data);
   }

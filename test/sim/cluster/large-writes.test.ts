@@ -2,8 +2,10 @@ import { expect } from 'chai';
 import { Prng, type SocketAddress } from '../../../src/base/index.js';
 import type { Director } from '../../../src/director/index.js';
 import { encodeRequest } from '../../../src/metadata/index.js';
+import type { RaftGroup } from '../../../src/raft/index.js';
 import { AheadReceiver } from '../../../src/raft/network/data-ahead.js';
 import { Peer } from '../../../src/raft/network/peer.js';
+import { MemoryConnection } from '../../../src/transport/memory/connection.js';
 import { put } from '../../unit/metadata/machine/kv-harness.js';
 import { around } from '../queue/mutants.js';
 import { metadataOf, SimulatedCluster } from './simulated-cluster.js';
@@ -103,6 +105,24 @@ describe('a large write whose transfer to the followers takes seconds', () => {
     await cluster.clock.advance(500);
     const small = await cluster.run(metadataOf(leader).execute(put('small', ''), PATIENT));
     expect((await large).revision).to.be.below(small.revision);
+  });
+});
+
+describe('a large write at a leader that only its followers can dial', () => {
+  it('commits over their connections, also the next time', async () => {
+    const cluster = new SimulatedCluster('large writes', {}, 2 ** 20);
+    const [first, , last] = (await cluster.directors(3)) as [Director, Director, Director];
+    await cluster.run((metadataOf(first).group as RaftGroup).transferLeadership(last.id));
+    await cluster.clock.advance(3_000);
+    const restore = around(MemoryConnection, 'receive', (connection: MemoryConnection, proceed) =>
+      connection.initiator && connection.endpoint === cluster.endpoint(last) ? undefined : proceed(),
+    );
+    try {
+      for (const key of ['one', 'two']) await cluster.run(last.metadata.put(key, VALUE, PATIENT), 8_000);
+      expect(await cluster.run(last.metadata.count({ prefix: '' }))).to.equal(2);
+    } finally {
+      restore();
+    }
   });
 });
 
