@@ -164,9 +164,8 @@ export class LeaderRoute {
     for (const director of [...this.directors.all()]) {
       if (director === better || !this.isOverdue(director)) continue;
       if (director.isUsable && !this.leads(better)) continue;
-      // A usable follower passes writes on, so their upload is not restarted. But a read may wait for its lagging log.
-      const keepsWrites = director.isUsable && this.isHeard(director);
-      const moved = [...director.calls].filter((call) => call.isForLeader && (call.isRead === true || !keepsWrites));
+      // A usable follower passes writes on, so they are not restarted. But a read may wait for its lagging log.
+      const moved = [...director.calls].filter((call) => call.isForLeader && (call.isRead || !director.isUsable));
       for (const call of moved) call.abandon(`${better.name} is used instead`);
     }
   }

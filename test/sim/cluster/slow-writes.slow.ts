@@ -43,6 +43,14 @@ describe('key-value calls on slow links', () => {
     expect(await countAttempts(() => cluster.run(upload()))).to.equal(1);
   });
 
+  it('stay at a follower while their commit is slow', async () => {
+    const { cluster, leader, followers, latency } = await start();
+    const writer = cluster.client('writer', Number(followers[0]!.id.slice(1)));
+    Object.assign(latency, { ms: 50, from: cluster.endpoint(leader).address.port });
+    const upload = () => writer.metadata.put('large', VALUE, { timeoutMs: 60_000, exactlyOnce: false });
+    expect(await countAttempts(() => cluster.run(upload()))).to.equal(1);
+  });
+
   it('leave a lagging follower if they are reads, although it answers other calls', async () => {
     const { cluster, client, followers } = await start();
     const reader = cluster.client('reader', Number(followers[0]!.id.slice(1)));
