@@ -9,7 +9,7 @@ import type { World } from './world.js';
 /** One fault and its duration. The faults of a run are generated in advance, so that the list can be shrunk. */
 export interface Fault {
   readonly atMs: number;
-  readonly kind: FaultKind | SlowdownKind | 'unready' | 'strand';
+  readonly kind: FaultKind | SlowdownKind | 'unready' | 'lostRenewal';
   readonly forMs: number;
   /** Determines its target and details. */
   readonly choice: string;
@@ -133,8 +133,8 @@ export class Faults {
       case 'unready':
         this.makeUnready(random, forMs);
         return;
-      case 'strand':
-        this.strand(forMs);
+      case 'lostRenewal':
+        world.after(Math.max(0, world.standbyLocks.renewalInMs - RENEWAL_MS / 2), () => this.loseRenewal(forMs));
         return;
       default:
         this.slowDown(kind, random, forMs);
@@ -149,18 +149,29 @@ export class Faults {
   }
 
   /**
-   * The leader and the holder of the standby lock are cut off from all others. For a moment the leader still confirms
-   * renewals, which no later leader finds in its log.
+   * The leader confirms a renewal of the standby lock that no later leader finds in its log: the followers' disks hang, and then
+   * their power fails. The leader and the holder are cut off from then on, so the holder cannot renew again.
    */
-  private strand(forMs: number): void {
+  private loseRenewal(forMs: number): void {
     const { world } = this;
+    if (this.isOver) return;
+    const followers = world.directors.filter((each) => each !== world.leader);
     const stranded = world.machines.filter((each) => each === world.leader || each === world.standbyLocks.holder);
-    for (const other of world.machines.filter((each) => !stranded.includes(each))) {
-      for (const machine of stranded) {
-        this.until(forMs, world.cut(machine, other));
-        this.until(forMs, world.cut(other, machine));
+    for (const follower of followers) follower.setDisk({ isStalled: true });
+    this.until(RENEWAL_MS, () => {
+      for (const follower of followers) {
+        follower.losePower();
+        follower.setDisk({});
+        follower.start();
       }
-    }
+      if (this.isOver) return;
+      for (const other of world.machines.filter((each) => !stranded.includes(each))) {
+        for (const machine of stranded) {
+          this.until(forMs, world.cut(machine, other));
+          this.until(forMs, world.cut(other, machine));
+        }
+      }
+    });
   }
 
   /** Nothing dies, but the directors learn late or never that the workers are alive. */
@@ -357,5 +368,7 @@ export class Faults {
 
 /** Machines that move together restart within this time of each other. */
 const RETURN_MS = 1_000;
+/** A renewal of the standby lock is sent and confirmed within this time. */
+const RENEWAL_MS = 300;
 /** A restarted director has caught up after this time. */
 const CATCH_UP_MS = 5_000;

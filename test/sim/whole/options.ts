@@ -12,7 +12,7 @@ export interface WorldOptions {
   readonly lossRate: number;
   /** The links between near and far machines. Without them, bandwidth is unlimited, and no client writes large values. */
   readonly link?: LinkShape;
-  /** Whether all clients wait for a lock that its holder never releases, and the holder is cut off together with the leader. */
+  /** Whether all clients wait for a lock that its holder never releases, and a fault erases one of its renewals. */
   readonly hasStandby?: boolean;
   readonly diskMsMax: number;
   /** Size of the largest value that is written. With large values the log soon needs another file. */

@@ -141,7 +141,9 @@ export function faultsOf(world: World): Fault[] {
   const { slowdown, hasUnready, hasStandby, isMemoryFirst } = options;
   if (slowdown !== undefined) faults.push(drawLongFault(random.fork('slowdown'), slowdown, `${faults.length}`));
   if (hasUnready) faults.push(drawLongFault(random.fork('unready'), 'unready', `${faults.length}`));
-  if (hasStandby && !isMemoryFirst) faults.push(drawLongFault(random.fork('strand'), 'strand', `${faults.length}`));
+  if (hasStandby && !isMemoryFirst) {
+    faults.push(drawLongFault(random.fork('renewal'), 'lostRenewal', `${faults.length}`));
+  }
   return faults;
 }
 

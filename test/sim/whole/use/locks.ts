@@ -1,4 +1,5 @@
 import type { MetadataLock } from '../../../../src/metadata/client/recipes/lock.js';
+import type { QueuePlace } from '../../../../src/metadata/client/recipes/lock-queue.js';
 import type { ClientMachine, User } from '../client-machine.js';
 
 /** The locks that clients believe they hold, by client. */
@@ -10,6 +11,14 @@ export class HeldLocks {
   /** The client that has acquired the lock last, unless it has released it. */
   get holder(): ClientMachine | undefined {
     return [...this.held.values()][0]?.machine;
+  }
+
+  /** The time until the holder renews its lease; 0 without a holder. */
+  get renewalInMs(): number {
+    const [lock] = this.held.keys();
+    if (lock === undefined) return 0;
+    const { lease } = Reflect.get(lock, 'place') as QueuePlace;
+    return Math.max(0, lease.remainingMs - lease.ttlMs * LEFT_AT_RENEWAL);
   }
 
   /** @returns the violation, if any */
@@ -88,4 +97,6 @@ function hold(user: User, name: string, ttlMs: number, locks: HeldLocks): void {
   next();
 }
 
+/** A holder relies on 95 % of the TTL, and renews after a third. */
+const LEFT_AT_RENEWAL = 0.95 - 1 / 3;
 const TIMEOUT_MS = 5_000;
