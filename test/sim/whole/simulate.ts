@@ -7,7 +7,7 @@ import { LONGEST_LEASE_MS } from './limits.js';
 import type { WorldOptions } from './options.js';
 import { usePlainSignals } from './plain-signals.js';
 import { demandRecovery } from './recovery.js';
-import { demandLargeWrite } from './use/large-values.js';
+import { demandLargeWrites } from './use/large-values.js';
 import { WorkerMachine } from './worker-machine.js';
 import { World } from './world.js';
 
@@ -68,7 +68,7 @@ async function simulate({ seed, options, faults: given, logger }: WholeRun): Pro
   await world.run(FAULTY_MS);
   faults.end();
   await demandRecovery(world);
-  const { bytesSent, bytesCommitted } = await demandLargeWrite(world);
+  const { bytesSent, bytesCommitted } = await demandLargeWrites(world);
   checkKeys(world, world.history.close());
   world.checks.checkExecutions();
   world.checks.assertNone();

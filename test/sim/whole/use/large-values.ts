@@ -37,16 +37,16 @@ export interface Traffic {
 }
 
 /**
- * After the faults, a value of the maximum size is written in the time that the links need for it. It travels once to
- * the leader and once to each follower, and the other client keeps its lock meanwhile.
+ * After the faults, a value of the maximum size and a burst of smaller ones are written in the time that the links need for them.
+ * Each travels once to the leader and once to each follower, and the other client keeps its lock meanwhile.
  */
-export async function demandLargeWrite(world: World): Promise<Traffic> {
+export async function demandLargeWrites(world: World): Promise<Traffic> {
   if (world.options.link === undefined) return { bytesSent: 0, bytesCommitted: 0 };
-  // The faults leave transfers in progress, a route through a follower, and dead bulk connections that only a call detects.
+  // The faults leave transfers in progress, a route through a follower, and dead connections that only a call detects.
   for (let left = WARM_UPS_MAX; left > 0; left -= 1) {
-    if (!isWasteful(await writeEverywhere(world, BULK_BYTES, SILENCE_MS + WRITTEN_MS))) break;
+    if (!isWasteful(await writeEverywhere(world, [BULK_BYTES], SILENCE_MS + WRITTEN_MS))) break;
   }
-  const traffic = await writeEverywhere(world, VALUE_BYTES_MAX, WRITTEN_MS, isWasteful);
+  const traffic = await writeEverywhere(world, [...BURST, VALUE_BYTES_MAX], WRITTEN_MS, isWasteful);
   if (isWasteful(traffic)) world.checks.fail(`more than ${OVERHEAD_MAX} bytes were sent for each byte committed`);
   world.checks.assertNone();
   return traffic;
@@ -56,22 +56,23 @@ function isWasteful({ bytesSent, bytesCommitted }: Traffic): boolean {
   return bytesSent > bytesCommitted * OVERHEAD_MAX;
 }
 
-/** Writes a value, and waits until all directors have applied it and all transfers have ended, or until `givesUp`. */
-async function writeEverywhere(world: World, bytes: number, maxMs: number, givesUp?: typeof isWasteful) {
+/** Writes values concurrently. Waits until all directors have applied them and all transfers have ended, or until `givesUp`. */
+async function writeEverywhere(world: World, sizes: readonly number[], maxMs: number, givesUp?: typeof isWasteful) {
   const { links, directors, checks, nowMs: startMs } = world;
   const { client } = world.clients[0] as ClientMachine;
   const { dataBytes } = links;
+  const bytes = sizes.reduce((sum, size) => sum + size, 0);
   const traffic = (): Traffic => ({ bytesSent: links.dataBytes - dataBytes, bytesCommitted: directors.length * bytes });
   let revision = Number.POSITIVE_INFINITY;
-  client?.metadata.put(KEY, noise(bytes), { timeoutMs: 120_000 }).then(
-    (reply) => {
-      revision = reply.revision;
+  Promise.all(sizes.map((size) => client?.metadata.put(KEY, noise(size), { timeoutMs: 120_000 }))).then(
+    (replies) => {
+      revision = Math.max(...replies.map((reply) => reply?.revision ?? revision));
     },
-    (error: unknown) => checks.fail(`a write of ${bytes} bytes failed in good weather: ${String(error)}`),
+    (error: unknown) => checks.fail(`a large write failed in good weather: ${String(error)}`),
   );
   const isEverywhere = () => directors.every(({ metadata }) => (metadata?.machine.revision ?? 0) >= revision);
   if (!(await world.runWithTransfers(maxMs, () => (isEverywhere() && links.isIdle) || givesUp?.(traffic()) === true))) {
-    checks.fail(`a write of ${bytes} bytes is still on its way after ${Math.round(world.nowMs - startMs)} ms`);
+    checks.fail(`writes of ${bytes} bytes are still on their way after ${Math.round(world.nowMs - startMs)} ms`);
   }
   checks.assertNone();
   return traffic();
@@ -89,6 +90,8 @@ const KEY = 'large';
 const VALUE_BYTES_MAX = LIMITS.kvLargeValueBytesMax;
 /** A value that travels on the bulk connection. */
 const BULK_BYTES = 300_000;
+/** These values are too small to be sent ahead of their entries, so they delay the log. */
+const BURST = Array.from({ length: 8 }, () => 200_000);
 const WARM_UPS_MAX = 3;
 /** The values are written within this time from the start of a run. */
 const WRITING_MS = 12_000;
