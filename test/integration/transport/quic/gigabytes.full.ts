@@ -44,7 +44,8 @@ describe('a transfer of 3 GiB on a used, lossy connection', () => {
         return bytes;
       };
       const services = [implement(Files, { upload: count, download: chunksOf })];
-      const transport = { protocol: 'quic', datagramBytesMax: 1_350 } as const;
+      // With `auto`, a slow handshake could cause BBR and then a new connection, which would hide the fault.
+      const transport = { protocol: 'quic', congestionControl: 'cubic', datagramBytesMax: 1_350 } as const;
       await using cluster = await Cluster.local({ workers: 1, services, transport, logger: silentLogger });
       const files = (await cluster.client()).service(Files);
       const options = { timeoutMs: 0 };
@@ -65,7 +66,7 @@ describe('a transfer of 3 GiB on a used, lossy connection', () => {
           await small();
         }
       };
-      const [bytes] = await Promise.all([large, accompany(), accompany()]);
+      const [bytes] = await Promise.all([large, ...Array.from({ length: 4 }, accompany)]);
       expect(bytes).to.equal(TOTAL_BYTES);
       expect(progress.lost).to.be.above(0);
     });
