@@ -138,10 +138,11 @@ function startWorker(world: World, id: string): WorkerMachine {
 export function faultsOf(world: World): Fault[] {
   const { random, options } = world;
   const faults = drawFaults(random.fork('faults'), options.faults, 0, FAULTY_MS);
-  const { slowdown, hasUnready, hasStandby, isMemoryFirst } = options;
+  const { slowdown, hasUnready, hasStandby, isMemoryFirst, hasNames } = options;
   if (slowdown !== undefined) faults.push(drawLongFault(random.fork('slowdown'), slowdown, `${faults.length}`));
   if (hasUnready) faults.push(drawLongFault(random.fork('unready'), 'unready', `${faults.length}`));
-  if (hasStandby && !isMemoryFirst) {
+  // Without DNS names, a holder that is cut off while directors are replaced may be left without any valid address.
+  if (hasStandby && !isMemoryFirst && (hasNames || !options.faults.has('replace'))) {
     faults.push(drawLongFault(random.fork('renewal'), 'lostRenewal', `${faults.length}`));
   }
   return faults;
