@@ -83,6 +83,8 @@ export const LIMITS = {
   handshakeBytesMax: 128 * KiB,
   /** Size in DER of a chain with which a node dials over QUIC. BoringSSL buffers 16 KiB for two session tickets, which contain it. */
   quicChainBytesMax: 7_800,
+  /** Size in DER of any chain. OpenSSL and BoringSSL accept no larger one. */
+  chainBytesMax: 100 * KiB,
   /** Intermediates that a peer reads from a chain. It bounds the signature checks that a forged ticket can cause. */
   intermediatesMax: 4,
   /** Default UDP payload size. It fits an Ethernet frame with tunnel headers. */

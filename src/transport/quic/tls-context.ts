@@ -63,9 +63,9 @@ export class TlsContext extends EndpointCredentials {
 
   /** Tests the material with a handshake, then uses it for new connections. @throws FlotillaError `CERT_INVALID` */
   protected async adopt(material: TlsMaterial): Promise<void> {
-    const sizeBytes = Buffer.byteLength(material.cert.replaceAll(/-----.*?-----|\s/g, ''), 'base64');
+    const { chainBytes, names } = material;
     const mayDial = material.usage.asClient === undefined;
-    if (mayDial && sizeBytes > LIMITS.quicChainBytesMax) throw new ChainTooLarge(material.names.cert, sizeBytes);
+    if (mayDial && chainBytes > LIMITS.quicChainBytesMax) throw new ChainTooLarge(names.cert, chainBytes);
     const packetBytes = datagramBytesFor('127.0.0.1', this.options.datagramBytesMax);
     const config = this.build(material, packetBytes, 'cubic');
     await this.selfTest(material, config, packetBytes);

@@ -9,6 +9,7 @@ import { LIMITS } from '../../base/index.js';
 export class PeerChain {
   private readonly chain: readonly Uint8Array[];
   private readonly purpose: CertificatePurpose;
+  private readonly isTruncated: boolean;
   /** The CAs to which `verdict` applies. */
   private authorities: readonly X509Certificate[] | undefined;
   private verdict: Verdict = { problem: undefined, untilMs: 0 };
@@ -17,6 +18,7 @@ export class PeerChain {
   constructor(chain: readonly Uint8Array[], purpose: CertificatePurpose) {
     this.chain = chain.slice(0, 1 + LIMITS.intermediatesMax).map((der) => Uint8Array.from(der));
     this.purpose = purpose;
+    this.isTruncated = chain.length > this.chain.length;
   }
 
   /**
@@ -39,7 +41,8 @@ export class PeerChain {
     // In Node.js, `keyUsage` lists the extended key usages. A certificate without any is valid for all purposes.
     if (leaf.keyUsage?.includes(PURPOSES[this.purpose]) === false) return rejected(`it is not for a ${this.purpose}`);
     const candidates = [...authorities, ...intermediates.filter((certificate) => certificate !== undefined)];
-    return followIssuers(leaf, candidates, authorities, wallMs);
+    const verdict = followIssuers(leaf, candidates, authorities, wallMs);
+    return verdict === UNKNOWN_ISSUER && this.isTruncated ? TOO_LONG : verdict;
   }
 }
 
@@ -109,5 +112,8 @@ function tryParseCertificate(der: Uint8Array): X509Certificate | undefined {
 }
 
 const UNKNOWN_ISSUER = rejected('it was not issued by an authority that this node trusts');
+const TOO_LONG = rejected(
+  `no authority that this node trusts is within ${LIMITS.intermediatesMax} intermediates of it`,
+);
 /** Object identifiers of the extended key usages (RFC 5280, section 4.2.1.12). */
 const PURPOSES = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' } as const;

@@ -5,6 +5,7 @@ import {
   certifies,
   FlotillaError,
   type IssuerExpiry,
+  LIMITS,
   messageOf,
   type PeerIdentity,
 } from '../../base/index.js';
@@ -59,6 +60,8 @@ export interface TlsMaterial {
   readonly issuerExpiry: IssuerExpiry | undefined;
   /** The same on the path through the longest-lived CAs. */
   readonly lastIssuerExpiry: IssuerExpiry | undefined;
+  /** The size of the certificate and its intermediates, in DER. */
+  readonly chainBytes: number;
   readonly authorities: readonly X509Certificate[];
   /** A digest of the set of CAs. It is equal for nodes that trust the same ones. */
   readonly authoritiesDigest: string;
@@ -92,6 +95,12 @@ export async function loadTlsMaterial(options: TlsOptions, clock: Clock, previou
   const fields = readPeerCertificate(chain[0]);
   if (typeof fields === 'string') throw invalid(`${names.cert} cannot be used: ${fields}`);
   const { identity } = fields;
+  const chainBytes = chain.reduce((sum, { raw }) => sum + raw.length, 0);
+  if (chainBytes > LIMITS.chainBytesMax) {
+    throw invalid(
+      `${names.cert} has ${chainBytes} bytes with its intermediates, but TLS allows ${LIMITS.chainBytesMax}`,
+    );
+  }
   const issuerExpiry = issuerExpiryOf(credentials);
   // Under any fake timers, a test can check that an expired certificate is rejected when it is loaded.
   const problem = validityProblem(fields, Math.max(certificateDateMs(clock), clock.wallMs()));
@@ -122,6 +131,7 @@ export async function loadTlsMaterial(options: TlsOptions, clock: Clock, previou
     identity,
     issuerExpiry,
     lastIssuerExpiry: issuerExpiryOf({ ...credentials, authorities: latestFirst }),
+    chainBytes,
     authorities,
     authoritiesDigest: createHash('sha256').update(fingerprints.sort().join()).digest('hex'),
     source,

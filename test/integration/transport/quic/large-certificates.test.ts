@@ -4,7 +4,9 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { LIMITS, type NodeRole, silentLogger } from '../../../../src/base/index.js';
 import { ClusterClient, Director, defineService, implement, unary, Worker } from '../../../../src/index.js';
+import { systemClock } from '../../../../src/system/index.js';
 import type { TlsPem } from '../../../../src/transport/index.js';
+import { loadTlsMaterial } from '../../../../src/transport/tls/key-material.js';
 import { temporaryDirectory } from '../../../support/certs.js';
 import { rejects } from '../../../support/rejects.js';
 import { ca, closeEndpoints, connect, echo, endpoint, listenEcho, pemFor } from './support.js';
@@ -26,6 +28,12 @@ const CAUSE = /has 78\d\d bytes with its intermediates, but QUIC allows 7800/;
 
 describe('a large certificate', () => {
   afterEach(closeEndpoints);
+
+  it('is rejected when it is loaded if not even TCP can carry it', async () => {
+    const pem = await pemOfSize('client', 'c1', LIMITS.chainBytesMax + 60);
+    const error = await loadTlsMaterial(pem, systemClock).catch((thrown) => thrown);
+    expect(error.message).to.match(/has 1024\d\d bytes with its intermediates, but TLS allows 102400/);
+  });
 
   for (const side of ['server', 'client'] as const) {
     it(`of the ${side} works over QUIC up to the limit`, async () => {

@@ -125,7 +125,7 @@ describe('the certificate chain of a peer', () => {
     while (issuers.length < 5) issuers.unshift(await authority(`level ${issuers.length}`, issuers[0]));
     const below = async (all: Authority[]) => problemOf([await leaf(all[0]!), ...all.map(der)], [root]);
     expect(await below(issuers.slice(1))).to.equal(undefined);
-    expect(await below(issuers)).to.equal(UNKNOWN);
+    expect(await below(issuers)).to.match(/^no authority .* within 4 intermediates/);
   });
 
   it('accepts an issuer from the first millisecond of its validity', async () => {
