@@ -130,7 +130,7 @@ function fullDisks({ answering }: Survey): Problem[] {
       ({ status }): Problem => ({
         state: isDown ? 'down' : 'degraded',
         what: `no space on the disk of director ${status.id}`,
-        todo: `${FREE_SPACE}, or delete keys`,
+        todo: `${FREE_SPACE}, or delete keys and compact their history`,
       }),
     ),
     ...nearly.map(

@@ -224,7 +224,7 @@ export const CONSENSUS_REASONS = {
     againstPeer: false,
     passing: 'no',
     meaning: 'a majority of the directors are out of disk space; reads and deletes still work',
-    remedy: 'free space on the directors named in the message, or delete keys',
+    remedy: 'free space on the directors named in the message, or delete keys and compact their history',
   },
   JOBS_FULL: {
     code: 'RESOURCE_EXHAUSTED',

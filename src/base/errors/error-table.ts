@@ -117,7 +117,7 @@ export const RPC_REASONS = {
     arrived: 'atNode',
     againstPeer: false,
     passing: 'yes',
-    meaning: 'the node has reached its concurrency limit, or is too busy to start or finish the call in time',
+    meaning: 'the node has reached its concurrency or memory limit, or is too busy to start or finish the call in time',
     remedy: 'wait for `retryAfterMs`, add capacity, or raise the limit if the message names one',
   },
   CALLS_EXHAUSTED: {

@@ -208,7 +208,7 @@ export function formatGroup({ group, leader }: GroupView, survey: Survey): strin
     .map(({ address, error }) => `${address} does not answer: ${error.message}`);
   const full = rows
     .filter(({ own }) => own?.isDiskFull === true)
-    .map(({ member }) => `the disk of ${member.node} is full: ${FREE_SPACE}, or delete keys`);
+    .map(({ member }) => `the disk of ${member.node} is full: ${FREE_SPACE}, or delete keys and compact their history`);
   return [escapeText(head), formatTable(MEMBER_COLUMNS, rows), ...[...full, ...notes].map(escapeText)].join('\n');
 }
 

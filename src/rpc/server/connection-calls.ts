@@ -416,8 +416,8 @@ export class ConnectionCalls implements MessageReceiver {
   private rejectForMemory(setting: string): RpcError {
     const { identity, limits, counters, limitLog } = this.server;
     counters.refusedOverload++;
-    const cause = `${identity.id} has no memory left for messages from this certificate`;
-    limitLog.warn(MEMORY_WARNING, this.peer, `${cause} (see ${setting})`);
+    const cause = `${identity.id} has no memory left for messages from this certificate (see ${setting})`;
+    limitLog.warn(MEMORY_WARNING, this.peer, cause);
     return overloaded(cause, limits.retryAfterMs);
   }
 

@@ -86,7 +86,7 @@ describe('the status that directors report', () => {
     expect(lines[3]).to.match(/^d2 +2 +learner +127\.0\.0\.1:7402 +disk full +90 +99 +1 +no +1\.5 s$/);
     expect(lines[4]).to.match(/^d3 +3 +voter +127\.0\.0\.1:7403 +no answer +0 +- +- +no +1 min 30 s$/);
     expect(lines[5]).to.equal(
-      'the disk of d2 is full: free space on that disk (keep all log and snapshot files), or delete keys',
+      'the disk of d2 is full: free space on that disk (keep all log and snapshot files), or delete keys and compact their history',
     );
   });
 
