@@ -3,7 +3,7 @@
  * carries a reference in its place:
  *
  * ```
- *   u32 0 · 16 random bytes
+ *   u32 0 · u32 bytes of the data · 16 random bytes
  * ```
  *
  * No real data begins like that, because it would be a list without commands. If the receiver does not have the data, it
@@ -50,7 +50,8 @@ export class AheadSender {
 
   /** Resolves with whether the peer has received the data. */
   sendData(channel: NodeChannel, data: Uint8Array): Promise<boolean> {
-    const reference = Buffer.concat([Buffer.alloc(COUNT_BYTES), this.parts.random.bytes(ID_BYTES)]);
+    const reference = Buffer.concat([Buffer.alloc(HEAD_BYTES), this.parts.random.bytes(ID_BYTES)]);
+    reference.writeUInt32LE(data.length, LENGTH_AT);
     this.references.set(data, reference);
     this.call ??= this.open(channel);
     const parts = new LargeFrames([reference, data], REFERENCE_BYTES + data.length, PART_BYTES_MAX);
@@ -146,7 +147,7 @@ export class AheadReceiver {
 
   /** Confirms the data of each entry with an empty message. @throws RpcError `MESSAGE_UNDECODABLE` */
   async *serve(from: NodeId, frames: AsyncIterable<unknown>): AsyncIterable<Uint8Array> {
-    for await (const bytes of assembleParts(frames)) {
+    for await (const bytes of assembleParts(frames, announcedBytes)) {
       this.keep(referenceKey(from, bytes.subarray(0, REFERENCE_BYTES)), bytes.subarray(REFERENCE_BYTES));
       yield new Uint8Array(0);
     }
@@ -189,8 +190,13 @@ export class AheadReceiver {
 
 function isReference({ type, data }: LogEntry): boolean {
   return (
-    type === 'commands' && data.length === REFERENCE_BYTES && data.subarray(0, COUNT_BYTES).every((byte) => byte === 0)
+    type === 'commands' && data.length === REFERENCE_BYTES && data.subarray(0, LENGTH_AT).every((byte) => byte === 0)
   );
+}
+
+/** The size of a reference and its data. The log keeps the whole buffer, so that should not be larger. */
+function announcedBytes(firstPart: Buffer): number {
+  return firstPart.length < HEAD_BYTES ? 0 : REFERENCE_BYTES + firstPart.readUInt32LE(LENGTH_AT);
 }
 
 function referenceKey(from: NodeId, reference: Uint8Array): string {
@@ -198,8 +204,9 @@ function referenceKey(from: NodeId, reference: Uint8Array): string {
 }
 
 const AHEAD = methodRef(RaftService, 'ahead');
-const COUNT_BYTES = 4;
+const LENGTH_AT = 4;
+const HEAD_BYTES = 8;
 const ID_BYTES = 16;
-const REFERENCE_BYTES = COUNT_BYTES + ID_BYTES;
+const REFERENCE_BYTES = HEAD_BYTES + ID_BYTES;
 /** Data that is never appended, because its command timed out or its leader was deposed, is dropped after this time. */
 const KEEP_MS = 60_000;

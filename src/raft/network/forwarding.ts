@@ -80,7 +80,7 @@ async function sendParts(
 /** Reassembles the parts of a large proposal. */
 export async function receiveParts(frames: AsyncIterable<unknown>): Promise<Buffer> {
   let command: Buffer | undefined;
-  for await (const bytes of assembleParts(frames)) {
+  for await (const bytes of assembleParts(frames, (first) => 4 * first.length)) {
     if (command !== undefined) throw RpcError.of('MESSAGE_UNDECODABLE', 'a call has more than one forwarded proposal');
     command = bytes;
   }

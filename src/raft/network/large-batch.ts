@@ -148,8 +148,11 @@ export class LargeBatchAssembler {
 }
 
 /** Reassembles a stream that consists of parts. @throws RpcError `MESSAGE_UNDECODABLE`, `MESSAGE_TOO_LARGE` */
-export async function* assembleParts(frames: AsyncIterable<unknown>): AsyncIterable<Buffer> {
-  const assembler = new LargeBatchAssembler((first) => 4 * first.length);
+export async function* assembleParts(
+  frames: AsyncIterable<unknown>,
+  expectedBytes: (first: Buffer) => number,
+): AsyncIterable<Buffer> {
+  const assembler = new LargeBatchAssembler(expectedBytes);
   for await (const frame of frames) {
     if (!Buffer.isBuffer(frame) || (frame[0] !== FRAME_KIND.PART && frame[0] !== FRAME_KIND.LAST_PART)) {
       throw RpcError.of('MESSAGE_UNDECODABLE', 'the frame is not a part of a large command');

@@ -31,7 +31,7 @@ describe('data that a leader has sent ahead', () => {
 function receiverOf(bytesMax: number) {
   const clock = new SimulatedClock();
   const receiver = new AheadReceiver(clock, bytesMax);
-  const referenceOf = (id: number) => Buffer.concat([Buffer.alloc(4), Buffer.alloc(16, id)]);
+  const referenceOf = (id: number) => Buffer.concat([Buffer.alloc(4), Buffer.of(4, 0, 0, 0), Buffer.alloc(16, id)]);
   const receive = async (from: string, id: number, data: string) => {
     async function* frames() {
       yield Buffer.concat([Buffer.of(FRAME_KIND.PART), referenceOf(id)]);
