@@ -9,7 +9,7 @@
  * No real data begins like that, because it would be a list without commands. If the receiver does not have the data, it
  * drops the append. Raft repairs that like any loss, and a reference is used only once.
  */
-import { type Clock, Denque, type NodeId, type Random, type Timer } from '../../base/index.js';
+import { type AbortSource, type Clock, Denque, type NodeId, type Random, type Timer } from '../../base/index.js';
 import { methodRef, type NodeChannel, watchAnswer } from '../../rpc/index.js';
 import type { AppendRequest } from '../core/message.js';
 import type { LogEntry } from '../log-entry.js';
@@ -41,8 +41,10 @@ export class AheadSender {
   private readonly unconfirmed = new Denque<Transfer>();
   /** Appends whose data is still on its way, and the later ones of their groups. */
   private held: AppendEnvelope[] = [];
-  /** Lasts until the peer has confirmed all data. */
+  /** Stays open for a moment after the last confirmation, because a new stream needs new buffers and windows. */
   private call: { readonly frames: FrameQueue; readonly abort: AbortController } | undefined;
+  /** Watches the connection while data is unconfirmed, and afterwards ends the call. */
+  private timer: Pick<Timer, 'cancel'> | undefined;
 
   constructor(parts: AheadSenderParts) {
     this.parts = parts;
@@ -54,6 +56,11 @@ export class AheadSender {
     reference.writeUInt32LE(data.length, LENGTH_AT);
     this.references.set(data, reference);
     this.call ??= this.open(channel);
+    if (this.unconfirmed.length === 0) {
+      this.timer?.cancel();
+      // The links may use a connection that the peer has dialed, and then reveal nothing about this one.
+      this.timer = watchAnswer(channel, this.parts.clock);
+    }
     const parts = new LargeFrames([reference, data], REFERENCE_BYTES + data.length, PART_BYTES_MAX);
     this.call.frames.pushLarge(parts, () => undefined);
     return new Promise((resolve) => this.unconfirmed.push({ data, resolve }));
@@ -73,6 +80,7 @@ export class AheadSender {
   abandon(): void {
     const { call } = this;
     this.call = undefined;
+    this.timer?.cancel();
     call?.abort.abort();
     call?.frames.drop();
     for (let transfer = this.unconfirmed.shift(); transfer !== undefined; transfer = this.unconfirmed.shift()) {
@@ -83,7 +91,7 @@ export class AheadSender {
   }
 
   private mustWait({ group, message }: AppendEnvelope): boolean {
-    if (this.call === undefined) return false;
+    if (this.unconfirmed.length === 0) return false;
     if (this.held.some((earlier) => earlier.group === group)) return true;
     return this.unconfirmed.toArray().some(({ data }) => message.entries.some((entry) => entry.data === data));
   }
@@ -95,16 +103,13 @@ export class AheadSender {
   }
 
   private open(channel: NodeChannel): NonNullable<AheadSender['call']> {
-    const { clock, pacer, compressAboveBytes: compress } = this.parts;
+    const { pacer, compressAboveBytes: compress } = this.parts;
     const call = { frames: new FrameQueue(() => undefined, pacer), abort: new AbortController() };
     const options = { priority: 'data', timeoutMs: 0, compress, signal: call.abort.signal } as const;
     const read = async (): Promise<void> => {
       for await (const _ of channel.bidiStream(AHEAD, call.frames, options)) if (this.call === call) this.onConfirmed();
     };
-    // The links may use a connection that the peer has dialed, and then reveal nothing about this one.
-    const watch = watchAnswer(channel, clock);
     const onEnd = (): void => {
-      watch.cancel();
       if (this.call === call) this.abandon();
     };
     read().then(onEnd, onEnd);
@@ -114,10 +119,15 @@ export class AheadSender {
   private onConfirmed(): void {
     this.unconfirmed.shift()?.resolve(true);
     if (this.unconfirmed.length === 0) {
-      this.call?.frames.end();
-      this.call = undefined;
+      this.timer?.cancel();
+      this.timer = this.parts.clock.setTimer(LINGER_MS, () => this.endCall(), { unref: true });
     }
     this.release();
+  }
+
+  private endCall(): void {
+    this.call?.frames.end();
+    this.call = undefined;
   }
 
   private release(): void {
@@ -146,10 +156,11 @@ export class AheadReceiver {
   }
 
   /** Confirms the data of each entry with an empty message. @throws RpcError `MESSAGE_UNDECODABLE` */
-  async *serve(from: NodeId, frames: AsyncIterable<unknown>): AsyncIterable<Uint8Array> {
+  async *serve(from: NodeId, frames: AsyncIterable<unknown>, draining?: AbortSource): AsyncIterable<Uint8Array> {
     for await (const bytes of assembleParts(frames, announcedBytes)) {
       this.keep(referenceKey(from, bytes.subarray(0, REFERENCE_BYTES)), bytes.subarray(REFERENCE_BYTES));
       yield new Uint8Array(0);
+      if (draining?.aborted === true) return;
     }
   }
 
@@ -208,5 +219,6 @@ const LENGTH_AT = 4;
 const HEAD_BYTES = 8;
 const ID_BYTES = 16;
 const REFERENCE_BYTES = HEAD_BYTES + ID_BYTES;
+const LINGER_MS = 500;
 /** Data that is never appended, because its command timed out or its leader was deposed, is dropped after this time. */
 const KEEP_MS = 60_000;

@@ -98,7 +98,7 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
         callingDirector(context);
         return await this.onPropose(await receiveParts(frames), context);
       },
-      ahead: (frames, context) => this.ahead.serve(callingDirector(context), frames),
+      ahead: (frames, context) => this.ahead.serve(callingDirector(context), frames, context.drainSignal),
       snapshot: (frames, context) => this.receiver.serve(frames, context),
     });
   }
