@@ -26,8 +26,8 @@ export async function writeJournal(
     const entry = { index: (at + 1) as LogIndex, term: 1 as Term, type: 'commands', data } as const;
     await store.append({ snapshot: undefined, entries: [entry], hardState: undefined });
   }
-  // That format has no marker of the newest segment.
-  for (const name of await files.list()) if (name.startsWith('newest-')) await files.remove(name);
+  // That format has no marker of the newest segment, and no headroom.
+  for (const name of await files.list()) if (/^(newest-|headroom)/.test(name)) await files.remove(name);
   await files.syncDirectory();
   return store;
 }

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { Prng } from '../../../src/base/index.js';
+import { LIMITS, Prng } from '../../../src/base/index.js';
 import { TransferWorld } from './transfer-world.js';
 
 /** The promise: transfers fill the link, but not its queue. */
@@ -153,7 +153,12 @@ describe('transfers through a bottleneck, in virtual time', () => {
     expect(share).to.be.above(0.4);
   });
 
+  const limits = { ...LIMITS };
+  afterEach(() => Object.assign(LIMITS, limits));
+
   it('do not take the queue of their own small streams for a foreign one', async () => {
+    // On a replaced connection, the streams would be as foreign to the upload as those of another client.
+    Object.assign(LIMITS, { quicStreamsToReplace: Number.POSITIVE_INFINITY });
     const world = new TransferWorld();
     const client = world.client();
     world.upload(client);

@@ -55,7 +55,8 @@ describe('a large write whose transfer to the followers takes seconds', () => {
     const { cluster, leader, followers } = await start();
     for (let at = 0; at < 10; at += 1) leader.metadata.put(`large${at}`, VALUE, PATIENT).catch(() => undefined);
     await cluster.clock.advance(500);
-    for (const follower of followers) expect(await cluster.run(follower.drain({ timeoutMs: 60_000 }), 10_000)).to.equal(true);
+    for (const follower of followers)
+      expect(await cluster.run(follower.drain({ timeoutMs: 60_000 }), 10_000)).to.equal(true);
   });
 
   it('is sent again with its entry if the followers no longer have the data', async () => {

@@ -5,7 +5,7 @@ import { ACCIDENT_NAMES, ACTOR_KINDS, ENDINGS, SERVICE_KINDS, TENANTS } from './
 import { simulateProgram } from './simulate.js';
 
 /** Together, their programs have every trait. `npm run sim -- programs` runs other seeds. */
-const SEEDS = [5, 164];
+const SEEDS = [5, 7];
 
 const TRAITS = [
   ...SERVICE_KINDS,
