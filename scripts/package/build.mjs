@@ -23,7 +23,7 @@ const stamp = join(root, 'dist/lib.sha256');
 const stamped = ['dist/src', 'scripts/package', 'package.json', 'package-lock.json', 'src/index.ts', 'lib'];
 // The installed versions of the bundled packages may lag behind the lockfile.
 stamped.push(
-  ...['koffi', 'protobufjs', 'denque', '@matrixai/quic', 'valibot', 'fastest-levenshtein'].map(
+  ...['koffi', 'protobufjs', 'denque', 'sonic-boom', '@matrixai/quic', 'valibot', 'fastest-levenshtein'].map(
     (name) => `node_modules/${name}/package.json`,
   ),
 );

@@ -99,15 +99,16 @@ function reachable(graph, roots) {
 }
 
 /**
- * Parsing is most of the cost of importing the package. This removes comments and indentation, and escapes the few characters
- * outside ASCII, any one of which makes V8 store the whole file with two bytes per character. Names stay, for stack traces,
+ * Parsing is most of the cost of importing the package. This removes comments and indentation, shortens syntax, and escapes the few
+ * characters outside ASCII, any one of which makes V8 store the whole file with two bytes per character. Names stay, for stack traces,
  * except that one of two classes with the same name in a file gets a number. The package's test checks the exported names.
  */
 const compact = {
   name: 'compact',
   renderChunk: async (code, _chunk, { preserveModules }) => {
     if (preserveModules) return null;
-    return await transform(code, { charset: 'ascii', minifyWhitespace: true, lineLimit: 120, sourcemap: true });
+    const shorter = { minifyWhitespace: true, minifySyntax: true };
+    return await transform(code, { charset: 'ascii', ...shorter, lineLimit: 120, sourcemap: true });
   },
 };
 

@@ -1,3 +1,4 @@
+import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
@@ -8,7 +9,26 @@ export const COMMON_JS_NAMES = [
   'protobufjs/minimal.js',
   // Importing CommonJS would slow the start of every client. It remains a dependency, because the type declarations import it.
   'denque',
+  // The same, and its `require` calls would fail in an application that is bundled as an ES module.
+  'sonic-boom',
 ];
+
+/** The esbuild plugin that turns each `require` of a built-in module into an import, by way of two small modules. */
+const importedBuiltins = {
+  name: 'imported-builtins',
+  setup(bundler) {
+    bundler.onResolve({ filter: /^\w/ }, ({ path, kind, namespace }) => {
+      if (kind !== 'require-call' || !isBuiltin(path)) return undefined;
+      return { path, namespace: namespace === 'file' ? 'required' : 'imported' };
+    });
+    bundler.onLoad({ filter: /./, namespace: 'required' }, ({ path }) => ({
+      contents: `module.exports = require('${path}').default;`,
+    }));
+    bundler.onLoad({ filter: /./, namespace: 'imported' }, ({ path }) => ({
+      contents: `export { default } from 'node:${path}';`,
+    }));
+  },
+};
 
 const modules = await Promise.all(COMMON_JS_NAMES.map(convert));
 
@@ -35,6 +55,7 @@ async function convert(name) {
     bundle: true,
     format: 'esm',
     platform: 'node',
+    plugins: [importedBuiltins],
     metafile: true,
     write: false,
   });
