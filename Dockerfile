@@ -1,18 +1,18 @@
 # An image with the command `flotilla`, for directors and workers: docker build -t flotilla .
 # It has the QUIC addon for the platform of the image. examples/docker adds services on top of it.
-FROM node:22-bookworm-slim AS build
+FROM node:26-bookworm-slim AS build
 WORKDIR /src
 COPY . .
 RUN npm ci
 
-FROM rust:1.95-bookworm AS engine
+FROM rust:1.100-bookworm AS engine
 RUN apt-get update && apt-get install -y --no-install-recommends cmake libclang-dev
 COPY --from=build /usr/local/bin/node /usr/local/bin/node
 COPY --from=build /src /src
 # The cache keeps BoringSSL, which takes minutes to compile.
 RUN --mount=type=cache,target=/root/.cache/flotilla node /src/lib/flotilla.js engine build --out /addons
 
-FROM node:22-bookworm-slim
+FROM node:26-bookworm-slim
 RUN apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/*
 WORKDIR /usr/local/lib/node_modules/flotilla-rpc
 COPY package.json package-lock.json LICENSE ./

@@ -1,28 +1,23 @@
 # The steps of `.ci/run`. `.ci/step` provides `check`, `run_tests`, `tools`, `take_seed`, `take_sample` and `fail`.
 # shellcheck shell=bash disable=SC2034,SC2154
 
-OLDER_NODE_VERSIONS=(20 22 24)
-NEWEST_NODE_VERSION=26
-
-VERSIONS='versions-older versions-newest'
 CHAOS='chaos-matrixai chaos-tcp chaos-addon chaos-mixed chaos-fallback'
 INCIDENTS=('wipe-first,path' 'restore,reuse' 'recover,wipe')
 OUTAGES='outages-matrixai outages-tcp outages-addon'
 
 QUICK='types lint surface test'
 DEFAULT="install $QUICK scripts book simulations slow demo engine transports application"
-ONLY_FULL="mutants seeds fuzz examples fallback $CHAOS $OUTAGES addon $VERSIONS long"
+ONLY_FULL="mutants seeds fuzz examples fallback $CHAOS $OUTAGES addon long"
 
 # Each step is in one of these three lists, in the order in which they start. The others need the preparation to pass.
 PREPARATION='install build'
 # Steps with sockets and processes depend on timing, so they run one at a time. So do the quick checks, to report early.
-FOREGROUND="types lint surface test slow demo engine transports application examples fallback $CHAOS $OUTAGES addon $VERSIONS long benches portable"
+FOREGROUND="types lint surface test slow demo engine transports application examples fallback $CHAOS $OUTAGES addon long benches portable"
 # Deterministic steps run meanwhile, at the lowest priority. They must not write to `dist` or read `lib`.
 BACKGROUND='scripts book simulations mutants seeds fuzz'
 STEPS="$PREPARATION $FOREGROUND $BACKGROUND"
 
 RUNNER=(node dist/test/runner/main.js)
-CONTRACT_TESTS=(test/integration/transport/{quic,tcp}/contract.slow.ts)
 HTTP_AND_POOL_TESTS=(test/integration/{http,worker}/*.slow.ts test/integration/http/*.test.ts)
 # An installation that builds nothing runs on @matrixai/quic, but `auto` would prefer an addon that this checkout has built.
 DEFAULT_ENGINE=(--engine matrixai)
@@ -57,7 +52,6 @@ The release gate adds these, and needs root and Rust:
   fallback     the demo without native addons, and so over TCP
   long         the socket tests of the full tier: attacks, the soak test, networks, upgrades, installations from git, Next.js
   chaos        all faults from a new seed: $CHAOS
-  versions     transport, HTTP, pools and the package on other Node.js versions: $VERSIONS
   addon        networks, HTTP, pools, attacks, the workload and the package on the addon
   outages      the application test with outages of 70 s: $OUTAGES
 
@@ -70,7 +64,7 @@ Other selections:
 
 --resume skips the steps that have passed with the same files and Node.js version. The others keep their seeds.
 --list prints the selected steps, except install and build, and runs nothing.
-SEED=N sets the new seed. It also picks an older Node.js, a way to install, and each transport's outages.
+SEED=N sets the new seed. It also picks a way to install, and each transport's outages.
 MATRIX=whole runs all of those, as the nightly workflow does.
 
 Steps install the programs that they need with .ci/tool, which uses Go, Python, micromamba and apt (as root, or with sudo).
@@ -92,7 +86,7 @@ step_lint() { check npm run lint; }
 step_scripts() {
   tools shellcheck && check "$SHELLCHECK" .ci/{run,step,tool} .ci/*.sh
   tools actionlint && check "$ACTIONLINT" -shellcheck "${SHELLCHECK:-}" .github/workflows/*.yml
-  tools ruff && check "$RUFF" check --no-cache --select B,E4,E7,E9,F examples
+  tools ruff && check "$RUFF" check --no-cache --target-version py315 --select B,E4,E7,E9,F,UP examples
   check is_go_formatted
 }
 
@@ -121,7 +115,7 @@ step_engine() {
   fi
   local crate=(--manifest-path src/engine/Cargo.toml)
   check cargo fmt "${crate[@]}" --check
-  check rustfmt --edition 2021 --check benches/peers/rpcnet/src/main.rs
+  check rustfmt --edition 2024 --check benches/peers/rpcnet/src/main.rs
   build_addon || return
   check cargo clippy "${crate[@]}" --release --locked -- -D warnings
   run_tests npm run test:engine
@@ -190,35 +184,6 @@ step_chaos() {
     turn=$((turn + 1))
   done
   chaos "$1" --seed "$seed-$1" --minutes 0.5 --faults "storm,${INCIDENTS[turn % ${#INCIDENTS[@]}]}"
-}
-
-step_versions() {
-  local version
-  if [ "$1" = newest ]; then
-    test_on_node "$NEWEST_NODE_VERSION"
-  elif is_whole_matrix; then
-    for version in "${OLDER_NODE_VERSIONS[@]}"; do test_on_node "$version"; done
-  else
-    take_seed
-    test_on_node "${OLDER_NODE_VERSIONS[seed % ${#OLDER_NODE_VERSIONS[@]}]}"
-  fi
-}
-
-# test_on_node MAJOR_VERSION
-test_on_node() {
-  local tests=(test/integration/transport "${CONTRACT_TESTS[@]}" "${HTTP_AND_POOL_TESTS[@]}" test/process/package/two-copies.slow.ts)
-  tests+=(test/integration/ownership/{async-context.full,real-sources.test,stream-ends.test,whole-inputs.test}.ts)
-  # These depend on how V8 stores objects and hashes numbers.
-  tests+=(test/unit/rpc/messages/{integer-keys,numeric-ids}.test.ts)
-  # Which timers the modules of Node.js keep depends on its version.
-  tests+=(test/process/system/mock-timers.slow.ts)
-  # Packing and installing takes minutes, so only the oldest and the newest version do it, unless `slow` runs on that major
-  # version. The others run the built package.
-  if contains "${OLDER_NODE_VERSIONS[0]} $NEWEST_NODE_VERSION" "$1" && [[ $(node --version) != "v$1".* ]]; then
-    tests+=(test/process/package/package.slow.ts test/process/cli/load-errors.full.ts)
-  fi
-  tools "node-$1" promtool || return
-  PATH=$NODE_FOLDER:$PATH run_tests "${RUNNER[@]}" "${DEFAULT_ENGINE[@]}" "${tests[@]}"
 }
 
 step_addon() {

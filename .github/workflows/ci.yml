@@ -47,5 +47,5 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 20.20.2
+          node-version: 26.15.1
       - run: bash .ci/run install types portable

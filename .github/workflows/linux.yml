@@ -29,7 +29,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
-      image: node:20.20.2-bookworm
+      image: node:26.15.1-bookworm
       # Tests mount small file systems and create network namespaces. The init process reaps the processes that they kill.
       options: --privileged --init
     steps:
@@ -42,18 +42,20 @@ jobs:
         run: chown -R root:root .
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.8
+          go-version: 1.27.5
           cache: false
-      - uses: dtolnay/rust-toolchain@1.95.0
+      - uses: dtolnay/rust-toolchain@1.100.1
         with:
           components: clippy, rustfmt
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
       - uses: mamba-org/setup-micromamba@v3
       - uses: actions/cache@v5
         with:
           path: ~/.cache/flotilla
           # Each step installs only its own tools, and a cache entry cannot be extended.
           key: tools-${{ inputs.steps }}-${{ hashFiles('.ci/tool', 'test/process/etcd/go/recipes.go', 'test/compat/releases.ts', 'src/engine/Cargo.lock') }}
-      - run: npm install --global npm@11.19.1
       - run: xargs .ci/run <<<"$STEPS"
         env:
           STEPS: ${{ inputs.steps }}

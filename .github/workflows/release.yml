@@ -31,12 +31,12 @@ jobs:
         libc: [glibc, musl]
         include:
           - libc: glibc
-            image: rust:1.95-bookworm
-            node: node:22-bookworm
+            image: rust:1.100-bookworm
+            node: node:26-bookworm
             packages: apt-get update && apt-get install -y cmake libclang-dev
           - libc: musl
-            image: rust:1.95-alpine3.22
-            node: node:22-alpine3.22
+            image: rust:1.100-alpine
+            node: node:26-alpine
             packages: apk add clang-dev cmake g++ git linux-headers make perl
     steps:
       - uses: actions/checkout@v5
@@ -67,8 +67,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
-      - uses: dtolnay/rust-toolchain@1.95.0
+          node-version: 26
+      - uses: dtolnay/rust-toolchain@1.100.1
       - name: Install the assembler for BoringSSL
         if: runner.os == 'Windows'
         run: choco install nasm --no-progress && echo 'C:\Program Files\NASM' >>"$GITHUB_PATH"
@@ -90,7 +90,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
       - uses: actions/download-artifact@v7
         with:
           pattern: engine-*

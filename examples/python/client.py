@@ -1,3 +1,7 @@
+# /// script
+# requires-python = ">=3.15"
+# dependencies = ["aioquic>=1.12", "cryptography>=51", "msgpack>=1.2"]
+# ///
 """A client of a Flotilla cluster, based only on the book's "Wire protocol" page.
 
 `Connection` makes calls to a director or a worker, `Registry` tracks the workers, and `put` and `get` use the metadata. It does

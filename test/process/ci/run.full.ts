@@ -14,7 +14,7 @@ if [ -n "$CI_STEP_DIR" ]; then
   printf %s "$TOTALS" >> "$CI_STEP_DIR/totals"
   printf %s "$FAILURES" >> "$CI_STEP_DIR/failures"
   printf %s "$RETRIES" >> "$CI_STEP_DIR/retries"
-  echo "tests with \${PATH%%:*} and $H2SPEC at priority $(nice)"
+  echo "tests with $H2SPEC at priority $(nice)"
   echo "sample seed: \${SAMPLE_SEED:-none}"
 fi
 case "$command" in
@@ -24,7 +24,6 @@ case "$command" in
   "$KILL_ON") kill -KILL $PPID ;;
   'tool shellcheck' | 'tool actionlint' | 'tool ruff') echo "$(echo "$1" | tr a-z A-Z)=$1" ;;
   'tool h2spec') echo 'H2SPEC=/a folder/h2spec' ;;
-  'tool node-'*) echo "NODE_FOLDER=/$1" ;;
 esac
 `;
 const PROGRAMS = ['npm', 'node', 'cargo', 'rustfmt', 'shellcheck', 'actionlint', 'ruff', 'gofmt'];
@@ -74,11 +73,10 @@ describe('.ci/run', () => {
     expect(stderr).to.equal('');
   });
 
-  it('gives the tests their tools and Node.js version, and only the deterministic ones a low priority', () => {
-    const { stdout } = run(['slow', 'simulations', 'versions-newest'], { AWAIT_SIMULATIONS_ON: 'tool etcd' });
-    expect(stdout).to.include(`and /a folder/h2spec at priority ${getPriority()}\n`);
+  it('gives the tests their tools, and only the deterministic ones a low priority', () => {
+    const { stdout } = run(['slow', 'simulations'], { AWAIT_SIMULATIONS_ON: 'tool etcd' });
+    expect(stdout).to.include(`tests with /a folder/h2spec at priority ${getPriority()}\n`);
     expect(stdout).to.match(/== simulations: .*\n.* at priority 19\n/);
-    expect(stdout).to.include('tests with /node-26 ');
   });
 
   it('resumes with the failed steps and their seeds, unless a file has changed', () => {
@@ -105,14 +103,12 @@ describe('.ci/run', () => {
   });
 
   it('lets the seed pick the variants of a step, unless it runs the whole matrix', () => {
-    const steps = ['versions', 'long'];
+    const steps = ['slow', 'long'];
     const sampled = run(steps, { SEED: '7' });
-    expect(sampled.stdout.match(/(?<=sample seed: )\w+/g)).to.deep.equal(['none', 'none', '7']);
-    expect(sampled.stdout.match(/(?<=tests with \/node-)\d+/g)).to.deep.equal(['22', '26']);
+    expect(sampled.stdout.match(/(?<=sample seed: )\w+/g)).to.deep.equal(['none', '7']);
 
     const whole = run(['--resume', ...steps], { MATRIX: 'whole', SAMPLE_SEED: '7' });
-    expect(whole.stdout).to.not.include('sample seed: 7');
-    expect(whole.stdout.match(/(?<=tests with \/node-)\d+/g)).to.deep.equal(['20', '22', '24', '26']);
+    expect(whole.stdout.match(/(?<=sample seed: )\w+/g)).to.deep.equal(['none', 'none']);
     expect(run(steps, { MATRIX: 'hole' }).end[0]).to.equal(2);
   });
 

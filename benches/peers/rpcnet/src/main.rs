@@ -1,7 +1,7 @@
 //! RpcNet's echo server and load generator. Answers the requests of benches/systems/types.ts as JSON lines on descriptor 3.
 
 use rpcnet::{RpcClient, RpcConfig, RpcServer};
-use serde_json::{json, Value};
+use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
 use std::os::{fd::FromRawFd, unix::net::UnixStream};
 use std::sync::Arc;

@@ -26,10 +26,8 @@ func main() {
 	clients, _ := strconv.Atoi(os.Args[4])
 	rounds, _ := strconv.Atoi(os.Args[5])
 	var group sync.WaitGroup
-	for number := 0; number < clients; number++ {
-		group.Add(1)
-		go func() {
-			defer group.Done()
+	for range clients {
+		group.Go(func() {
 			for done := 0; done < rounds; {
 				if err := use(endpoints, recipe, file, rounds, &done); err != nil {
 					// A client that loses its session starts a new one, as real programs do.
@@ -37,7 +35,7 @@ func main() {
 					time.Sleep(100 * time.Millisecond)
 				}
 			}
-		}()
+		})
 	}
 	group.Wait()
 	fmt.Println("done")
