@@ -97,7 +97,7 @@ async function realContext(): Promise<() => CallContext> {
 
 async function medianUs(pool: MeasuredPool, input: unknown, durationMs: number): Promise<number> {
   const timesMs: number[] = [];
-  for (const endMs = performance.now() + durationMs; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + durationMs; performance.now() < endMs;) {
     const startMs = performance.now();
     await pool.run(input);
     timesMs.push(performance.now() - startMs);

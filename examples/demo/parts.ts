@@ -8,7 +8,7 @@ import { UsageError } from './texts.js';
  */
 export function cutIntoParts(name: string, bytes: Buffer, partBytes: number): Buffer[] {
   const parts: Buffer[] = [];
-  for (let start = 0; start < bytes.length; ) {
+  for (let start = 0; start < bytes.length;) {
     let end = Math.min(start + partBytes, bytes.length);
     while (end < bytes.length && !isSpace(bytes[end - 1])) {
       if (end - start >= PART_BYTES_MAX) {

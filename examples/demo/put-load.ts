@@ -17,7 +17,7 @@ export async function putLoad(cluster: DemoCluster, durationMs: number, screen: 
    * Samples from the last second. A plain line is printed once a second, so it shows the rate since the previous line.
    */
   const marks = [{ elapsedMs: 0, answered: 0 }];
-  for (let elapsedMs = 0; elapsedMs < durationMs; ) {
+  for (let elapsedMs = 0; elapsedMs < durationMs;) {
     await wait(Math.min(PROGRESS_MS, durationMs - elapsedMs));
     elapsedMs = performance.now() - startMs;
     marks.push({ elapsedMs, answered: load.answered });

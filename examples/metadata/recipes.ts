@@ -3,7 +3,7 @@ import { type Metadata, RpcError } from 'flotilla-rpc';
 // ANCHOR: change
 /** Increments a counter `steps` times. It is safe to run concurrently. */
 export async function increment(metadata: Metadata, key: string, steps: number): Promise<void> {
-  for (let done = 0; done < steps; ) {
+  for (let done = 0; done < steps;) {
     const entry = await metadata.get(key);
     const next = Number(entry?.text() ?? 0) + 1;
     // The `modRevision` of a key that does not exist is 0.

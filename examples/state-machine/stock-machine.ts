@@ -6,8 +6,7 @@ export type StockCommand =
   | { readonly type: 'reserve'; readonly order: string; readonly item: string; readonly pieces: number };
 
 export type StockReply =
-  | { readonly ok: true; readonly left: number }
-  | { readonly ok: false; readonly why: string; readonly left: number };
+  { readonly ok: true; readonly left: number } | { readonly ok: false; readonly why: string; readonly left: number };
 
 interface Snapshot {
   readonly pieces: [string, number][];

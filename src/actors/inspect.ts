@@ -41,7 +41,7 @@ export async function listActorTypes(metadata: Metadata): Promise<ActorTypeStatu
   const types: ActorTypeStatus[] = [];
   const endOf = (prefix: string): string => `${prefix.slice(0, -1)}0`;
   // Reads one key of each type and skips the rest, of which there may be millions.
-  for (let from = ACTORS_PREFIX; ; ) {
+  for (let from = ACTORS_PREFIX; ;) {
     const { items } = await metadata.range({ from, to: endOf(ACTORS_PREFIX) }, { limit: 1, keysOnly: true });
     if (items[0] === undefined) return types;
     const [name = '', rest] = items[0].key.slice(ACTORS_PREFIX.length).split('/');

@@ -143,7 +143,7 @@ export class Mailboxes {
   reject(actor: MailboxOwner, errorOf: (call: MailboxCall) => unknown): boolean {
     const calls = this.callsOf(actor);
     const before = calls.length;
-    for (let at = 0; at < calls.length; ) {
+    for (let at = 0; at < calls.length;) {
       const error = errorOf(calls[at] as MailboxCall);
       if (error === undefined) at += 1;
       else this.take(actor, at)?.answer.reject(error);

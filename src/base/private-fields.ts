@@ -9,7 +9,7 @@ export function declaresPrivateField(source: string): boolean {
 function outline(source: string): string {
   const open: string[] = [];
   let body = '';
-  for (let at = 0; at < source.length; ) {
+  for (let at = 0; at < source.length;) {
     const isInTemplate = open.at(-1) === '`';
     const pattern = isInTemplate ? TEMPLATE_TOKEN : CODE_TOKEN;
     pattern.lastIndex = at;

@@ -124,7 +124,7 @@ export class JobHandle<Out> implements Job<Out> {
   private async *outputs(options: JobWaitOptions | undefined, left: AbortSignal): AsyncGenerator<Out, void> {
     const { signal } = readOptions('wait', options);
     let last: Uint8Array | undefined;
-    for (let seen: string | undefined = ''; seen !== undefined; ) {
+    for (let seen: string | undefined = ''; seen !== undefined;) {
       const either = linkSignals(signal, left);
       const update: JobUpdate = await nextUpdate(this.#service, { ...this.#ref(), seen }, either.signal).finally(
         either.unlink,

@@ -1,4 +1,4 @@
-import type { Metric as RegisteredMetric, Registry } from 'prom-client';
+import type { Metric as RegisteredMetric, Registry } from '@prometheus-io/client';
 import { nextIteration } from '../system/index.js';
 import type { Metric, Sample } from './metric.js';
 
@@ -15,7 +15,7 @@ export interface MeasuredNode {
  * several event-loop iterations.
  */
 export async function formatMetrics(...nodes: readonly MeasuredNode[]): Promise<string> {
-  const { Registry } = await import('prom-client');
+  const { Registry } = await import('@prometheus-io/client');
   const merged = new Map<string, Metric>();
   for (const [at, node] of nodes.entries()) {
     for (const metric of node.metrics()) {
@@ -44,7 +44,7 @@ function ofNode(samples: readonly Sample[], node: string): Sample[] {
 
 /** Returns the standard Node.js process metrics: CPU time, memory, open files, garbage collection. */
 export async function formatProcessMetrics(): Promise<string> {
-  processRegistry ??= import('prom-client').then(({ collectDefaultMetrics, Registry }) => {
+  processRegistry ??= import('@prometheus-io/client').then(({ collectDefaultMetrics, Registry }) => {
     const registry = new Registry();
     collectDefaultMetrics({ register: registry });
     for (const name of MISNAMED) registry.removeSingleMetric(name);
@@ -53,7 +53,7 @@ export async function formatProcessMetrics(): Promise<string> {
   return await (await processRegistry).metrics();
 }
 
-/** prom-client calls `get` when it formats a metric, so the values can come from any source. Returns the full name. */
+/** @prometheus-io/client calls `get` when it formats a metric, so the values can come from any source. Returns the full name. */
 function register(registry: Registry, { name, type, help, samples }: Metric): string {
   const full = `flotilla_${name}`;
   const values = samples.map(({ labels = {}, value, part }: Sample) => {

@@ -20,7 +20,7 @@ export async function start(tls: TlsMaterial, site?: Site): Promise<BenchServer>
   server.on('session', (session) => {
     session.once('connect', () => session.setLocalWindowSize(SESSION_WINDOW_BYTES));
   });
-  server.on('stream', (stream, headers) => {
+  server.on('stream', (stream: http2.ServerHttp2Stream, headers) => {
     stream.on('error', () => {}); // The client has closed the stream.
     const path = String(headers[':path']);
     if (path === '/echo') echo(stream);

@@ -57,7 +57,7 @@ export interface OfferJob {
  */
 export function compute(workMs: number): null {
   let lastMs = performance.now();
-  for (let usedMs = 0; usedMs < workMs; ) {
+  for (let usedMs = 0; usedMs < workMs;) {
     const nowMs = performance.now();
     if (nowMs - lastMs < DESCHEDULED_MS) usedMs += nowMs - lastMs;
     lastMs = nowMs;

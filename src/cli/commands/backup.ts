@@ -142,7 +142,7 @@ class InputFile {
   read(at: number, length: number): Buffer {
     if (this.piped !== undefined) return this.piped.subarray(at, at + length);
     const bytes = this.attempt(() => Buffer.allocUnsafe(length));
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const count = this.attempt(() => readSync(this.descriptor, bytes, done, length - done, at + done));
       if (count === 0) throw new FlotillaError('FILE_UNUSABLE', `${this.path} was truncated while it was read`);
       done += count;

@@ -151,8 +151,7 @@ function refOf(client: ClusterClient, method: string): MethodRef {
 /** Keeps the handshakes out of the first latencies. */
 async function waitForConnections(client: ClusterClient): Promise<void> {
   const isConnecting = (): boolean => client.stats().workers.some(({ connection }) => connection === 'connecting');
-  for (const endMs = performance.now() + CONNECT_WAIT_MS; isConnecting() && performance.now() < endMs; )
-    await sleep(10);
+  for (const endMs = performance.now() + CONNECT_WAIT_MS; isConnecting() && performance.now() < endMs;) await sleep(10);
 }
 
 /** As for `flotilla call`, an array is a list of messages, and any other input is one. They are repeated up to `count`. */

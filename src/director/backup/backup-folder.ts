@@ -144,7 +144,7 @@ async function* partsOf(path: string, from: number, to: number): AsyncGenerator<
   const file = await open(path);
   try {
     const memory = Buffer.allocUnsafe(PART_BYTES);
-    for (let at = from; at < to; ) {
+    for (let at = from; at < to;) {
       const { bytesRead } = await file.read(memory, 0, Math.min(PART_BYTES, to - at), at);
       if (bytesRead === 0) throw new FlotillaError('BACKUP_CORRUPT', `${path} became shorter while it was read`);
       at += bytesRead;

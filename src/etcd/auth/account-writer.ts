@@ -33,7 +33,7 @@ export class AccountWriter {
     };
     await this.queue.run('', async () => {
       await this.context.barrier(leftMs());
-      for (let isDone = false; !isDone; ) {
+      for (let isDone = false; !isDone;) {
         const changes = plan(host.accounts());
         if (changes.length === 0) return;
         isDone = (await this.write(changes.slice(0, CHANGES_PER_TXN), leftMs())) && changes.length <= CHANGES_PER_TXN;

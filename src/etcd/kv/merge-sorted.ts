@@ -30,7 +30,7 @@ async function mergeTwo<Item>(
   const total = left.length + right.length;
   let [fromLeft, fromRight] = [0, 0];
   const merge = (): void => {
-    for (const end = Math.min(total, merged.length + PART_ITEMS); merged.length < end; ) {
+    for (const end = Math.min(total, merged.length + PART_ITEMS); merged.length < end;) {
       const [first, second] = [left[fromLeft], right[fromRight]];
       if (second === undefined || (first !== undefined && compare(first, second) <= 0)) {
         merged.push(first as Item);

@@ -55,7 +55,7 @@ export function leaseMethods(context: EtcdContext): GrpcMethods<MetadataUser> {
 /** Lists all leases in parts, because there may be many. A lease that is granted or ends meanwhile may or may not be listed. */
 async function listLeases(context: EtcdContext, call: RequestOrigin): Promise<LargeResponse> {
   const parts = [encodeMessage(pb.LeaseLeasesResponse, { header: context.header() })];
-  for (let fromId: number | undefined = 0; fromId !== undefined; ) {
+  for (let fromId: number | undefined = 0; fromId !== undefined;) {
     const from = fromId;
     fromId = await context.schedule(call, () => {
       const leases = context.host.store.machine.leases(from, LEASES_PER_STEP);

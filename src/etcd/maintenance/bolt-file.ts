@@ -47,7 +47,7 @@ export class BoltFile {
   /** Writes one level of a tree. Returns an entry for each page: its first key and its number. */
   private async level(entries: readonly BoltEntry[], kind: number): Promise<BoltEntry[]> {
     const written: BoltEntry[] = [];
-    for (let from = 0; from < entries.length; ) {
+    for (let from = 0; from < entries.length;) {
       let [to, bytes] = [from, HEAD_BYTES];
       for (; to < entries.length; to += 1) {
         const { key, value } = entries[to] as BoltEntry;

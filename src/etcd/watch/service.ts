@@ -160,7 +160,7 @@ class WatchStream {
     while (this.ready.length > 0 && !stream.signal.aborted) {
       const ready = this.ready;
       this.ready = [];
-      for (let at = 0; at < ready.length && !stream.signal.aborted; ) {
+      for (let at = 0; at < ready.length && !stream.signal.aborted;) {
         // One part of a long history takes milliseconds, and so do small events for many watches.
         at = await this.context.schedule(caller, () => this.sendSome(ready, at));
         const next = ready[at];

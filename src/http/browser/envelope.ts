@@ -38,7 +38,7 @@ export async function* readEnvelopes(
   let missingBytes = 0;
   let text = '';
   for await (const chunk of chunks) {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       if (headBytes < HEAD_BYTES) {
         head.setUint8(headBytes++, chunk[at++] as number);
         if (headBytes < HEAD_BYTES) continue;

@@ -91,7 +91,7 @@ export class Journal {
   async scan(prefix: string, visit: (item: KeyValue) => void): Promise<void> {
     const { to } = prefixRange(prefix);
     const slices = new WorkSlices(this.clock);
-    for (let from = prefix; ; ) {
+    for (let from = prefix; ;) {
       if (slices.isOver) await slices.next();
       this.ending.signal.throwIfAborted();
       const { items, more, next } = this.range({ from, to });

@@ -7,9 +7,7 @@ import { type KeyRange, prefixRange, singleKey } from '../protocol/key-value.js'
  * (exclusive; omit it for no upper bound) in UTF-8 byte order.
  */
 export type KeySelector =
-  | string
-  | { readonly prefix: string }
-  | { readonly from: string; readonly to?: string | undefined };
+  string | { readonly prefix: string } | { readonly from: string; readonly to?: string | undefined };
 
 /** @throws RpcError `KV_INVALID` */
 export function keyRangeOf(keys: KeySelector): KeyRange {

@@ -187,7 +187,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
   private async countRange(selected: KeyRange, checked: ReadOptions): Promise<number> {
     let range = selected;
     let { revision = 0 } = checked;
-    for (let count = 0; ; ) {
+    for (let count = 0; ;) {
       const { answer, revision: latest } = await this.read(range, { ...checked, revision }, true);
       count += answer.count;
       const [last] = answer.items;

@@ -152,7 +152,7 @@ class LargeTxn {
   /** Returns the number of keys and old versions that were visited. */
   private *visit(range: KeyRange, revision: number, visit: (version: number) => void): Steps<number> {
     let all = 0;
-    for (let left: KeyRange | undefined = visibleRange(range, this.isUser); left !== undefined; ) {
+    for (let left: KeyRange | undefined = visibleRange(range, this.isUser); left !== undefined;) {
       const { visited, rest } = this.state.store.visitSome(left, revision, visit);
       left = rest;
       all += visited;

@@ -240,7 +240,7 @@ export class KvMachine implements StateMachine {
 
   /** Yields all keys of a range, even if they exceed one reply. They may be reserved keys. */
   *items({ from, to }: KeyRange): Generator<KeyValue> {
-    for (let next = from; ; ) {
+    for (let next = from; ;) {
       const { items, more } = this.range(rangeOp({ from: next, to }), 'cluster');
       yield* items;
       const last = items.at(-1);
@@ -403,7 +403,7 @@ export class KvMachine implements StateMachine {
   /** Applies the commands of a list, starting at offset `from`, until one needs incremental execution. */
   private applyFrom(list: Buffer, from: number, repliesWanted: boolean): LargeCommand | undefined {
     const { length } = list;
-    for (let at = from; at < length; ) {
+    for (let at = from; at < length;) {
       const end = listItemEnd(list, at);
       const reply = this.applyCommand(list, at + LIST_LENGTH_BYTES, end);
       if (!isReply(reply)) return { steps: reply, end };
@@ -414,7 +414,7 @@ export class KvMachine implements StateMachine {
   }
 
   private *applyRest(list: Buffer, first: LargeCommand, repliesWanted: boolean): Steps<Uint8Array> {
-    for (let large: LargeCommand | undefined = first; large !== undefined; ) {
+    for (let large: LargeCommand | undefined = first; large !== undefined;) {
       const reply = yield* large.steps;
       if (repliesWanted) this.addReply(reply);
       large = this.applyFrom(list, large.end, repliesWanted);

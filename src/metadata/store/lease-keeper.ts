@@ -141,7 +141,7 @@ export class LeaseKeeper {
   private async log(id: number, term: Term, renewals: Renewals): Promise<void> {
     if (renewals.isLogging) return;
     renewals.isLogging = true;
-    for (let nowMs = -1; nowMs < renewals.lastMs && this.term === term; ) {
+    for (let nowMs = -1; nowMs < renewals.lastMs && this.term === term;) {
       nowMs = renewals.lastMs;
       await this.submit({ type: 'keepAlive', lease: id, nowMs }).catch(() => undefined);
     }

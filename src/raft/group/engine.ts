@@ -265,7 +265,7 @@ export class GroupEngine implements ApplierHost {
     this.runStartMs = nowMs;
     this.counters.turns += 1;
     this.beforeDrain(nowMs);
-    for (let isMore = true; isMore && this.ended === undefined; ) {
+    for (let isMore = true; isMore && this.ended === undefined;) {
       this.execute(this.core.drain(), nowMs);
       // The core releases more entries when the state machine has applied these. With `memFirst`, the new write is
       // durable already.

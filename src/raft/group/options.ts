@@ -14,8 +14,7 @@ export type PersistenceStrategy = 'diskFirst' | 'memFirst';
  * waiting, or `intervalMs` after the first of them. Larger values cause fewer writes, but a power failure loses more.
  */
 export type FlushPolicy =
-  | { readonly type: 'immediate' }
-  | { readonly type: 'batch'; readonly threshold: number; readonly intervalMs: number };
+  { readonly type: 'immediate' } | { readonly type: 'batch'; readonly threshold: number; readonly intervalMs: number };
 
 /** How commands are collected into entries. When no entry is in flight, commands never wait for others. */
 export interface BatchOptions {

@@ -18,7 +18,7 @@ export interface MessageEnvelope {
  */
 export function readMessages(bytes: Buffer, start = 0): MessageEnvelope[] | undefined {
   const envelopes: MessageEnvelope[] = [];
-  for (let at = start; at < bytes.length; ) {
+  for (let at = start; at < bytes.length;) {
     const end = at + messageBytesAt(bytes, at);
     if (end > bytes.length) return undefined;
     const envelope = readEnvelope(bytes, at, end);

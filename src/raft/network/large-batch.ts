@@ -88,7 +88,7 @@ export class LargeFrames {
     this.left -= size - 1;
     if (this.left > 0) frame[0] = FRAME_KIND.PART;
     else frame[0] = isFirst ? FRAME_KIND.BATCH : FRAME_KIND.LAST_PART;
-    for (let at = 1; at < size; ) {
+    for (let at = 1; at < size;) {
       const piece = this.pieces[this.piece] as Uint8Array;
       const end = Math.min(piece.length, this.offset + size - at);
       frame.set(piece.subarray(this.offset, end), at);

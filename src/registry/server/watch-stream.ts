@@ -174,7 +174,7 @@ class ChangeFeed {
     this.sentLiveness = undefined;
     const start = startOf(this.options, revision);
     const lapsed = lost?.lapsed() ?? [];
-    for (let at = 0; at < lapsed.length; ) {
+    for (let at = 0; at < lapsed.length;) {
       const { part, bytes } = partAt(lapsed, at, ({ worker }) => recordBytes(worker));
       at += part.length;
       await this.waitToSend(bytes);

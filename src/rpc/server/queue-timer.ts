@@ -96,11 +96,7 @@ export class QueueTimer {
 }
 
 type Resource =
-  | 'the worker to read its request'
-  | "the worker's event loop"
-  | 'a batch'
-  | 'its actor'
-  | "the worker's pool";
+  'the worker to read its request' | "the worker's event loop" | 'a batch' | 'its actor' | "the worker's pool";
 
 /** The connection of the call. */
 interface QueueTimerHost {

@@ -16,7 +16,11 @@ const timeouts: Timeouts = [timers.setTimeout, timers.setInterval].some(isNodeMo
       clearTimeout: originalOf(timers, 'clearTimeout'),
     };
 
-export const { setTimeout, setInterval, clearTimeout, clearTimeout: clearInterval } = timeouts;
+// The bundler of the type declarations cannot read a destructured export.
+export const setTimeout = timeouts.setTimeout;
+export const setInterval = timeouts.setInterval;
+export const clearTimeout = timeouts.clearTimeout;
+export const clearInterval = timeouts.clearTimeout;
 export const setImmediate: (run: () => void) => void = isNodeMock(timers.setImmediate)
   ? rebuildImmediates()
   : originalOf(timers, 'setImmediate');

@@ -125,7 +125,7 @@ export class ContractHarness {
 
   /** Waits until a number stops changing. */
   async untilSteady(value: () => number): Promise<void> {
-    for (let before = Number.NaN; before !== value(); ) {
+    for (let before = Number.NaN; before !== value();) {
       before = value();
       await this.linger();
     }

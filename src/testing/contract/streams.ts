@@ -182,7 +182,7 @@ export function streamTests(current: () => ContractHarness): void {
     const { streamsMax } = harness.pair;
     for (const options of [{}, { unidirectional: true }]) {
       const streams: OpenedStream[] = [];
-      for (let next = openRecorded(connection, 'data', options); next !== undefined; ) {
+      for (let next = openRecorded(connection, 'data', options); next !== undefined;) {
         streams.push(next);
         next = openRecorded(connection, 'data', options);
       }

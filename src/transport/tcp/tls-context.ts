@@ -196,7 +196,7 @@ function pack(parts: readonly Buffer[]): Buffer {
 
 function unpack(stored: Uint8Array | undefined): Buffer[] {
   const parts: Buffer[] = [];
-  for (let rest = Buffer.from(stored ?? []); rest.length > 0; ) {
+  for (let rest = Buffer.from(stored ?? []); rest.length > 0;) {
     const end = rest.length < 4 ? Number.POSITIVE_INFINITY : 4 + rest.readUInt32BE(0);
     if (end > rest.length) return [];
     parts.push(rest.subarray(4, end));

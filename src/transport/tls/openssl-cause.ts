@@ -16,7 +16,7 @@ export async function causeByOpenSsl({ ca, cert, key, identity }: TlsMaterial): 
       const client = connect({ socket: near, ca, checkServerIdentity: () => undefined }, () => resolve(undefined));
       far.on('close', () => resolve(undefined));
       // A client's certificate need not be valid for a server.
-      client.on('error', ({ code, message }) =>
+      client.on('error', ({ code, message }: NodeJS.ErrnoException) =>
         resolve(code === 'INVALID_PURPOSE' && identity.role === 'client' ? undefined : message),
       );
     });

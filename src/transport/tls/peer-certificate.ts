@@ -20,8 +20,7 @@ export interface CertificateFields {
 
 /** The result of a check: the peer's identity, or a one-line reason for the rejection. */
 export type PeerCheck =
-  | { readonly accepted: true; readonly identity: PeerIdentity }
-  | { readonly accepted: false; readonly why: string };
+  { readonly accepted: true; readonly identity: PeerIdentity } | { readonly accepted: false; readonly why: string };
 
 /** The role and id that a certificate must have, where set. */
 export interface PeerExpectation {

@@ -44,15 +44,7 @@ export function contextFacts(context: CallContext & PropagatingContext): string 
 }
 
 export type ContextPart =
-  | 'context'
-  | 'keys'
-  | 'values'
-  | 'peer'
-  | 'signal'
-  | 'drainSignal'
-  | 'client'
-  | 'calls'
-  | 'job';
+  'context' | 'keys' | 'values' | 'peer' | 'signal' | 'drainSignal' | 'client' | 'calls' | 'job';
 
 /** Returns a part of the context of a call, or with `index`, of one call of a batch. */
 export type ContextAccess = (part: ContextPart, index?: number) => unknown;

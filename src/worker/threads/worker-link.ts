@@ -1,6 +1,6 @@
 /** A runner's end of the connection to its worker. A handler can use it while it blocks the event loop. */
 import { readlinkSync, readSync, writeSync } from 'node:fs';
-import { Socket, type SocketConstructorOpts } from 'node:net';
+import { Socket } from 'node:net';
 import { basename } from 'node:path';
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
 import { encodeFrame, FrameReader, type FromRunner, type Link, SHARED, type ToRunner } from './messages.js';
@@ -41,16 +41,19 @@ export function linkOfProcess(scope: KillScope, receive: (message: ToRunner) => 
   const onWorkerGone = (): void => killTree(process.pid, scope);
   const frames = new FrameReader(receive);
   const buffer = Buffer.allocUnsafe(READ_BYTES);
-  const callback = (sizeBytes: number): void => frames.push(Buffer.from(buffer.subarray(0, sizeBytes)));
+  const callback = (sizeBytes: number): boolean => {
+    frames.push(Buffer.from(buffer.subarray(0, sizeBytes)));
+    return true;
+  };
   // With `onread`, the socket buffers nothing that a synchronous read could overtake.
-  const socket = new Socket({ fd: INPUT_FD, writable: false, onread: { buffer, callback } } as SocketConstructorOpts);
+  const socket = new Socket({ fd: INPUT_FD, writable: false, onread: { buffer, callback } });
   socket.on('error', onWorkerGone).on('end', onWorkerGone).resume();
   const { _handle: pipe } = socket as unknown as { _handle: { setBlocking(blocks: boolean): void } };
   let polledMs = 0;
   return {
     post(message) {
       const frame = encodeFrame(message);
-      for (let at = 0; at < frame.length; ) at += writeSync(OUTPUT_FD, frame, at);
+      for (let at = 0; at < frame.length;) at += writeSync(OUTPUT_FD, frame, at);
     },
     poll(waits) {
       // Reading an empty pipe is too slow for an inner loop, and on Windows it always blocks.

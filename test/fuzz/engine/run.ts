@@ -103,7 +103,7 @@ export class Run {
   private async shorten(input: Uint8Array, fault: string): Promise<Uint8Array> {
     let shortest = input;
     for (let size = 1_024; size >= 1; size /= 2) {
-      for (let at = 0; at < shortest.length; ) {
+      for (let at = 0; at < shortest.length;) {
         const shorter = Buffer.concat([shortest.subarray(0, at), shortest.subarray(at + size)]);
         const message = await this.try(shorter);
         if (message !== undefined && firstLine(message) === firstLine(fault)) shortest = shorter;

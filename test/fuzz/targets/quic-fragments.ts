@@ -30,7 +30,7 @@ export function fuzz(message: Buffer): void {
   };
   const reassembly = new Reassembly({ receive, buffers: { change } }, new EndpointCounters());
   const joined = new CoalescedDatagrams();
-  for (let start = 0; start < message.length; ) {
+  for (let start = 0; start < message.length;) {
     const end = joined.end(message, start);
     ok(end > start && end <= message.length, 'a datagram is empty or ends behind its message');
     if (message[start] === FRAGMENT) reassembly.add(message.subarray(start, end), end === message.length);

@@ -95,7 +95,7 @@ describe('etcd: the client port', () => {
       const lines = createInterface({ input })
         .on('error', () => undefined)
         [Symbol.asyncIterator]();
-      const next = async () => JSON.parse((await lines.next()).value);
+      const next = async () => JSON.parse((await lines.next()).value!);
       expect((await next()).result).to.include({ created: true });
       expect((await next()).result).to.include({ created: true, watch_id: '1' });
       sent.write('request":{"watch_id":1}}');

@@ -48,7 +48,7 @@ describe('etcd: watches', () => {
   /** Reads responses from the stream until they contain `events` events. */
   async function next(events = 0): Promise<Response[]> {
     const taken: Response[] = [];
-    for (let count = -1; count < events; ) {
+    for (let count = -1; count < events;) {
       while (received.length === 0) {
         await new Promise<void>((resolve) => {
           wake = resolve;
@@ -134,7 +134,7 @@ describe('etcd: watches', () => {
     create({ key: key('idle'), progress_notify: true });
     const { header } = (await put('other', '1')) as { header: Header };
     const notified = new Set<number>();
-    for (let count = 0; count < 2; ) {
+    for (let count = 0; count < 2;) {
       const [response] = await next();
       if (response!.created) continue;
       notified.add(response!.watch_id);

@@ -152,6 +152,6 @@ async function* inPackets(body: RequestInit['body'], packetBytes: number): Async
   yield* chunksOf(new Uint8Array(await new Response(body).arrayBuffer()), packetBytes);
 }
 
-function* chunksOf(bytes: Uint8Array, chunkBytes: number): Generator<Uint8Array> {
+function* chunksOf(bytes: Uint8Array, chunkBytes: number): Generator<Uint8Array<ArrayBuffer>> {
   for (let at = 0; at < bytes.length; at += chunkBytes) yield new Uint8Array(bytes.subarray(at, at + chunkBytes));
 }

@@ -1,6 +1,6 @@
 /** The property that a call releases everything, for each kind of call and each way to end it. */
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { skip } from '../../support/skip.js';
 import { until } from '../cluster/support.js';
 import type { Plan } from './handlers.js';
@@ -72,6 +72,8 @@ const variants = fc.record({
   firstForm: fc.nat(SOURCE_FORMS.length - 1),
 });
 
+const SAMPLES = await fc.sample(fc.tuple(fc.nat(), variants), { numRuns: 2 * Object.keys(ENDINGS).length });
+
 /** @param names the endings to test; by default all */
 export function describeEndings(places: readonly Place[], names = Object.keys(ENDINGS)): void {
   describe(`every kind of call, with its handler in ${places.join(' or ')}, leaves nothing after`, () => {
@@ -81,9 +83,9 @@ export function describeEndings(places: readonly Place[], names = Object.keys(EN
     const cases = names.flatMap((name) =>
       [true, false].map((hasWorker) => ({ name, ending: ENDINGS[name]!, hasWorker })),
     );
-    const samples = fc.sample(fc.tuple(fc.constantFrom(...places), variants), cases.length);
     for (const [at, { name, ending, hasWorker }] of cases.entries()) {
-      const [place, variant] = samples[at]!;
+      const [choice, variant] = SAMPLES[at]!;
+      const place = places[choice % places.length]!;
       it(`${name}, if made ${hasWorker ? 'after' : 'before'} a worker is connected: ${JSON.stringify({ place, ...variant })}`, () =>
         check(place, variant, ending, hasWorker));
     }

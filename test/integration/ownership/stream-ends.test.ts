@@ -260,7 +260,9 @@ describe('the ends of a stream', () => {
 
     it('can be transformed by an interceptor', async () => {
       const decode: ServerInterceptor = (next) => (input, context) =>
-        ReadableStream.from(next(input, context) as AsyncIterable<Buffer>).pipeThrough(new TextDecoderStream());
+        ReadableStream.from(next(input, context) as AsyncIterable<Buffer<ArrayBuffer>>).pipeThrough(
+          new TextDecoderStream(),
+        );
       const { feed } = serve({ feed: () => ReadableStream.from([Buffer.from('text')]) }, [decode]);
       expect(await world.run(collect(feed()))).to.deep.equal(['text']);
     });

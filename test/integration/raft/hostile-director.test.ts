@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { silentLogger } from '../../../src/base/index.js';
 import { RpcChannel } from '../../../src/node/standalone.js';
 import { encodeHello, FRAME_KIND } from '../../../src/raft/network/link-frames.js';
@@ -71,7 +71,7 @@ describe('a director that violates the protocol', () => {
       fc.constant(HELLO),
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(frame, { maxLength: 12 }), async (frames) => {
+      fc.property(fc.array(frame, { maxLength: 12 }), async (frames) => {
         await sendAll([HELLO, ...frames.filter(isEncodable)]);
       }),
       { numRuns: 60 },

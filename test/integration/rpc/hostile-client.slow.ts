@@ -1,6 +1,6 @@
 import { gzipSync } from 'node:zlib';
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CLOSE_CODES, LIMITS, type RpcError } from '../../../src/base/index.js';
 import { clientStream, defineService, implement, serverStream, serviceClient, unary } from '../../../src/rpc/index.js';
 import { readErrorBody } from '../../../src/rpc/wire/error-body.js';
@@ -491,7 +491,7 @@ describe('a server in virtual time', () => {
       end: fc.constantFrom('no', 'no', 'no', 'fin', 'reset', 'stop'),
     });
     await fc.assert(
-      fc.asyncProperty(fc.boolean(), fc.array(act, { maxLength: 25 }), async (greeted, acts) => {
+      fc.property(fc.boolean(), fc.array(act, { maxLength: 25 }), async (greeted, acts) => {
         const client = greeted ? await RawClient.greet(world) : await RawClient.connect(world);
         const streams = { control: client.control, lane: client.lane(), call: client.open() };
         for (const { to, bytes, end } of acts) {

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CLOSE_CODES, RpcError } from '../../../src/base/index.js';
 import {
   bidiStream,
@@ -699,7 +699,7 @@ describe('a channel in virtual time', () => {
       leaveAfter: fc.constantFrom(undefined, 0, 1),
     });
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(outcome, { minLength: 1, maxLength: 20 }),
         fc.constantFrom(undefined, 15, 60, 120),
         async (calls, cutAfterMs) => {

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RpcError } from '../../../src/base/index.js';
 import {
   bidiStream,
@@ -227,7 +227,7 @@ describe('a session whose bytes are mutated in transit', () => {
 
   it('ends every call with a result or a coded error, and affects no other client', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(mutations, { minLength: 1, maxLength: 6 }), async (all) => {
+      fc.property(fc.array(mutations, { minLength: 1, maxLength: 6 }), async (all) => {
         const { results } = await session(all);
         for (const result of results) {
           if (result.status === 'rejected') expect(result.reason).to.be.instanceOf(RpcError);

@@ -46,7 +46,7 @@ export class PageStream {
   frames(skipBytes = 0): PageFrame[] {
     const frames: PageFrame[] = [];
     const { bytes } = this;
-    for (let at = skipBytes; bytes.length >= at + 4 && bytes.length >= at + 4 + bytes.readUInt32BE(at); ) {
+    for (let at = skipBytes; bytes.length >= at + 4 && bytes.length >= at + 4 + bytes.readUInt32BE(at);) {
       const next = at + 4 + bytes.readUInt32BE(at);
       const body = bytes.subarray(at + 10, next);
       frames.push({

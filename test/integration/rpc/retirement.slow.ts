@@ -221,7 +221,7 @@ describeTransports('an open connection', (endpoint) => {
       const first = client.connections();
       const callBoth = () => Promise.all([work.caller(), work.caller(undefined, { priority: 'bulk' })]);
       await judge.reload({ ca: newCa.pem });
-      for (const endMs = Date.now() + 200; Date.now() < endMs; ) await callBoth();
+      for (const endMs = Date.now() + 200; Date.now() < endMs;) await callBoth();
       await peer.reload(await pemOf(other, newCa, [newCa]));
       expect(await finish()).to.deep.equal(['done', 'done']);
       while (first.some(({ state }) => state !== 'closed')) await callBoth();

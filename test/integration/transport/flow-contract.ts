@@ -24,7 +24,7 @@ export function flowContract(name: string, makeWorld: () => World | Promise<Worl
     /** Producers run ahead of what is sent, so their progress alone does not show that the receiver is full. */
     async function untilProducersWait(state: { produced: number }): Promise<void> {
       await world.until('more than a window is unread', () => state.produced > CONNECTION_WINDOW_BYTES);
-      for (let before = 0; state.produced > before; ) {
+      for (let before = 0; state.produced > before;) {
         before = state.produced;
         await world.run(pause(world.clock, 50));
       }

@@ -25,7 +25,7 @@ export async function withKeys(
       await metadata.txn({ do: puts }, PATIENT);
     }
     await attack(metadata);
-    for (let deleted = 1; deleted > 0; ) {
+    for (let deleted = 1; deleted > 0;) {
       const { items } = await metadata.range(SELECTION, { ...PATIENT, limit: 5_000, keysOnly: true });
       const last = items.at(-1);
       deleted =

@@ -5,6 +5,6 @@ process.once('message', async () => {
   const dir = process.argv[2]!;
   await initCertificates({ dir, directors: 1, workers: 1, clients: 0 });
   await ensureNodeCertificate({ dir, role: 'worker', id: 'w9' });
-  process.disconnect();
+  process.disconnect?.();
 });
 process.send?.('ready');

@@ -65,7 +65,7 @@ describe('public etcd client libraries with `flotilla up --directors 3 --etcd`',
       const file = join(cluster.sandbox.dir, 'held');
       let turns = 0;
       const work = async (): Promise<void> => {
-        for (let done = 0; done < 5; ) {
+        for (let done = 0; done < 5;) {
           const lock = client.lock('work').ttl(60);
           try {
             await lock.acquire();

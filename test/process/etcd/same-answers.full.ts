@@ -66,7 +66,7 @@ function textOf(request: object): string {
  */
 async function untilAtRest(client: EtcdClient): Promise<void> {
   let last = 0;
-  for (let rests = 0; rests < 3; ) {
+  for (let rests = 0; rests < 3;) {
     const { header } = await client.call<{ header: { revision: number } }>('KV.Range', { key: Buffer.from('first') });
     rests = header.revision === last ? rests + 1 : 0;
     last = header.revision;

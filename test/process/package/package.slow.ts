@@ -433,7 +433,7 @@ describe('the npm package', () => {
     installed.write('traces.mjs', "import { tracing } from 'flotilla-rpc/tracing';console.log(typeof tracing());");
     installed.write('traces.cjs', "console.log(typeof require('flotilla-rpc/tracing').tracing());");
     for (const file of ['traces.mjs', 'traces.cjs']) expect(await installed.node(file)).to.equal('function\n');
-    // npm has installed it as a dependency of prom-client; stricter package managers hide it.
+    // npm has installed it as a dependency of @prometheus-io/client; stricter package managers hide it.
     const api = join(installed.folder, 'node_modules/@opentelemetry/api');
     renameSync(api, `${api}-hidden`);
     try {

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Actor } from '../../../src/actors/index.js';
 import { RpcError } from '../../../src/base/index.js';
 import { Scripted, ScriptedCluster } from './scripted.js';
@@ -146,7 +146,7 @@ describe('the state of an actor, under generated calls', () => {
     const options = { state: () => INITIAL, idleMs: 1_000, readOnly: ['get', 'peek'] } as const;
     cluster = await new ScriptedCluster<State>('isolation').start(1, options);
     let runs = 0;
-    const property = fc.asyncProperty(fc.array(steps, { minLength: 4, maxLength: 10 }), async (program) => {
+    const property = fc.property(fc.array(steps, { minLength: 4, maxLength: 10 }), async (program) => {
       runs += 1;
       leftovers = { objects: [], actors: [] };
       const models = { ann: new Model(), bob: new Model() };

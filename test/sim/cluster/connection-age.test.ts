@@ -83,7 +83,7 @@ describe('at the maximum age of their connection', () => {
     await cluster.pass(100);
     const first = [client, ...workers].flatMap((node) => [...cluster.endpoint(node).connections()]);
     const written: string[] = [];
-    for (const endMs = cluster.clock.nowMs() + 1.2 * AGE_MS; cluster.clock.nowMs() < endMs; ) {
+    for (const endMs = cluster.clock.nowMs() + 1.2 * AGE_MS; cluster.clock.nowMs() < endMs;) {
       written.push(`age/${written.length}`);
       await cluster.run(client.metadata.put(written.at(-1)!, 'value'));
       await cluster.pass(20);

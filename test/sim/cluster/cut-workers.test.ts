@@ -20,7 +20,7 @@ describe('a registered worker whose path to one client is cut', () => {
     const { cluster, work, w1, path } = await start();
     cluster.network.cut(...path);
     // The client gives up the connection after `rpc.silenceMs`.
-    for (const endMs = cluster.clock.nowMs() + 7_000; cluster.clock.nowMs() < endMs; ) {
+    for (const endMs = cluster.clock.nowMs() + 7_000; cluster.clock.nowMs() < endMs;) {
       await cluster.run(Promise.all([work.read(), work.read()]));
       await cluster.clock.advance(500);
     }

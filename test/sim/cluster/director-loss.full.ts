@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { WorkerRegistry } from '../../../src/client/index.js';
 import type { Director } from '../../../src/director/director.js';
 import { defineService, implement, unary } from '../../../src/rpc/index.js';
@@ -97,7 +97,7 @@ describe('three directors, in virtual time', () => {
       ms: fc.nat(8_000),
     } as const);
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 10 }), fc.nat(3), fc.nat(), async (steps, victim, seed) => {
+      fc.property(fc.array(step, { maxLength: 10 }), fc.nat(3), fc.nat(), async (steps, victim, seed) => {
         const { cluster, directors, workers, registry, changes } = await started(`minority ${seed}`);
         const alive = new Set(['w1', 'w2', 'w3']);
         const between = (director: Director) => directors.filter((other) => other !== director);

@@ -167,7 +167,7 @@ describe('full disks, in virtual time', () => {
     const { cluster, directors, workers, client, changes } = await started('reserve');
     for (const director of directors) cluster.diskOf(director).capacityBytes = 0;
     expect((await fill(cluster, client, 200)).rejection).to.equal('DISK_FULL');
-    for (let rejection = 'none'; rejection === 'none'; ) {
+    for (let rejection = 'none'; rejection === 'none';) {
       rejection = await rejectionOf(cluster, client.metadata.delete(`${'none'.repeat(200)}`));
     }
     await cluster.clock.advance(60_000);

@@ -1,7 +1,7 @@
 import { deepStrictEqual } from 'node:assert';
 import { runInNewContext, runInThisContext } from 'node:vm';
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { LIMITS, RpcError } from '../../../src/base/index.js';
 import { bidiStream, defineService, implement, serviceClient, unary } from '../../../src/rpc/index.js';
 import { collect, failureOf, MemoryWorld } from '../../integration/rpc/world.js';
@@ -99,7 +99,7 @@ describe('the message model, over calls', () => {
   afterEach(() => world.close());
 
   it('delivers each value strictly equal: as input, output, stream message and error details', async () => {
-    const arrives = fc.asyncProperty(values, async (value) => {
+    const arrives = fc.property(values, async (value) => {
       const calls = [mirror.echo(value), collect(mirror.talk([value])), failureOf(mirror.fail(value))] as const;
       const [reply, replies, error] = await world.run(Promise.all(calls));
       deepStrictEqual([received.pop(), reply, replies, (error as RpcError).details], [value, value, [value], [value]]);
@@ -112,7 +112,7 @@ describe('the message model, over calls', () => {
     const keys = AWKWARD.filter((key) => key !== 'toJSON');
     const steps = fc.array(fc.oneof(fc.nat(3), fc.constantFrom(...keys)), { minLength: 1, maxLength: 6 });
     const kinds = fc.constantFrom(...UNSENDABLE);
-    const isRejected = fc.asyncProperty(
+    const isRejected = fc.property(
       kinds,
       fc.boolean(),
       steps,

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { formatAddress, type RpcError } from '../../../src/base/index.js';
 import type { Director } from '../../../src/director/director.js';
 import { defineService, implement, unary } from '../../../src/rpc/index.js';
@@ -14,22 +14,18 @@ function probe(name: string) {
 describe('a worker’s registration, in virtual time', () => {
   it('is dropped within two lease periods after the worker died, whenever that was', async () => {
     await fc.assert(
-      fc.asyncProperty(
-        fc.integer({ min: 0, max: 20_000 }),
-        fc.integer({ min: 300, max: 10_000 }),
-        async (at, leaseMs) => {
-          const cluster = new SimulatedCluster(`${at}/${leaseMs}`, { lease: { ttlMs: leaseMs } });
-          const director = await cluster.director();
-          const worker = cluster.worker('w1');
-          await cluster.until(() => worker.registered);
-          await cluster.clock.advance(at);
-          expect(ids(director.workers()), 'a live worker is never dropped').to.deep.equal(['w1']);
-          cluster.kill(worker);
-          const diedAtMs = cluster.clock.nowMs();
-          await cluster.until(() => director.workers().length === 0);
-          expect(cluster.clock.nowMs() - diedAtMs).to.be.at.most(2 * leaseMs);
-        },
-      ),
+      fc.property(fc.integer({ min: 0, max: 20_000 }), fc.integer({ min: 300, max: 10_000 }), async (at, leaseMs) => {
+        const cluster = new SimulatedCluster(`${at}/${leaseMs}`, { lease: { ttlMs: leaseMs } });
+        const director = await cluster.director();
+        const worker = cluster.worker('w1');
+        await cluster.until(() => worker.registered);
+        await cluster.clock.advance(at);
+        expect(ids(director.workers()), 'a live worker is never dropped').to.deep.equal(['w1']);
+        cluster.kill(worker);
+        const diedAtMs = cluster.clock.nowMs();
+        await cluster.until(() => director.workers().length === 0);
+        expect(cluster.clock.nowMs() - diedAtMs).to.be.at.most(2 * leaseMs);
+      }),
       { numRuns: 25 },
     );
   });

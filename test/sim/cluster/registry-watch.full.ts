@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { nodeId } from '../../../src/base/index.js';
 import type { Director } from '../../../src/director/director.js';
 import type { WorkerRecord } from '../../../src/registry/index.js';
@@ -31,7 +31,7 @@ describe('the registry watch, in virtual time', () => {
       ms: fc.nat(4_000),
     } as const);
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 25 }), fc.nat(), async (steps, seed) => {
+      fc.property(fc.array(step, { maxLength: 25 }), fc.nat(), async (steps, seed) => {
         const cluster = new SimulatedCluster(`watch ${seed}`, { lease: { ttlMs: 1_000 } });
         let director: Director | undefined = await cluster.director();
         const directorAddress = director.address;

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { RpcError } from '../../../src/base/index.js';
 import { defineService, implement, unary } from '../../../src/rpc/index.js';
 import { SimulatedCluster } from './simulated-cluster.js';
@@ -42,7 +42,7 @@ async function underLoad(seed: string, method: 'job.read' | 'job.write', concurr
 describe('the death of a worker under load, in virtual time', () => {
   it('fails no idempotent call and delays none for longer than the health check takes', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.nat(), fc.nat(3_000), fc.nat(2), async (seed, killAfterMs, which) => {
+      fc.property(fc.nat(), fc.nat(3_000), fc.nat(2), async (seed, killAfterMs, which) => {
         const { cluster, client, workers, durationsMs, failures, stop } = await underLoad(
           `read ${seed}`,
           'job.read',

@@ -184,7 +184,7 @@ export class World {
   /** Like {@link run}, but the time that links need for their bytes does not count, up to `TRANSFERS_MS_MAX`. */
   async runWithTransfers(maxMs: number, isDone: () => boolean): Promise<boolean> {
     const startMs = this.nowMs;
-    for (let leftMs = maxMs; this.nowMs - startMs < maxMs + TRANSFERS_MS_MAX; ) {
+    for (let leftMs = maxMs; this.nowMs - startMs < maxMs + TRANSFERS_MS_MAX;) {
       if (await this.run(leftMs, isDone)) return true;
       leftMs = startMs - this.links.agoMs(maxMs);
       if (leftMs < 1) break;

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   type AccessRule,
   AccessRules,
@@ -44,8 +44,8 @@ describe('access: the rules of etcd users', () => {
   const permissionsOf = (ranges: readonly { from: string; end: string }[]): EtcdPermission[] =>
     ranges.map(({ from, end }) => ({ permType: 0, key: from, range_end: end }));
 
-  it('allow a range exactly if the permissions together contain it', () => {
-    fc.assert(
+  it('allow a range exactly if the permissions together contain it', async () => {
+    await fc.assert(
       fc.property(fc.array(range, { maxLength: 4 }), range, (granted, wanted) => {
         const rules = rulesForAnna(permissionsOf(granted));
         const has = ({ from, to }: typeof wanted, one: string) => from <= one && (to === undefined || one < to);

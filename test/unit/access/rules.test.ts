@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { AccessRules, checkRule, covers, installedRules } from '../../../src/access/index.js';
 import { type NodeId, nodeId, type RpcError } from '../../../src/base/index.js';
 
@@ -70,9 +70,9 @@ describe('access: rules', () => {
     });
   });
 
-  it('give the same result in any order, as long as each names a different subject', () => {
+  it('give the same result in any order, as long as each names a different subject', async () => {
     const rules = fc.uniqueArray(rule, { selector: (each) => each.who, maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(rules, holder, right, (all, one, parts) => {
         const wanted = parts.join('');
         expect(new AccessRules([...all].reverse()).may(one, wanted)).to.equal(new AccessRules(all).may(one, wanted));
@@ -80,8 +80,8 @@ describe('access: rules', () => {
     );
   });
 
-  it('apply one at a time: the exact id match, or else the longest matching prefix', () => {
-    fc.assert(
+  it('apply one at a time: the exact id match, or else the longest matching prefix', async () => {
+    await fc.assert(
       fc.property(fc.array(rule, { maxLength: 6 }), holder, (all, one) => {
         const name = `${one.role}:${one.id}`;
         const found = new AccessRules(all).ruleFor(one);
@@ -108,8 +108,8 @@ describe('access: rules', () => {
     expect(rules.ruleFor({ role: 'worker', id: 'anna', organizations: ['shop'] })).to.equal(undefined);
   });
 
-  it('grant no permission on a prefix unless all its keys are covered', () => {
-    fc.assert(
+  it('grant no permission on a prefix unless all its keys are covered', async () => {
+    await fc.assert(
       fc.property(right, fc.stringMatching(/^[ab/]{0,3}$/), fc.stringMatching(/^[ab/]{0,3}$/), (parts, start, rest) => {
         const granted = parts.join('');
         if (covers(granted, `read:${start}*`)) expect(covers(granted, `read:${start}${rest}`)).to.equal(true);
@@ -161,8 +161,8 @@ describe('a certificate that includes another', () => {
       { who: 'client:second', rights: ofSecond },
     ]);
 
-  it('has each of its permissions', () => {
-    fc.assert(
+  it('has each of its permissions', async () => {
+    await fc.assert(
       fc.property(rule, rule, right, (a, b, parts) => {
         const [rules, wanted] = [rulesOf(a.rights, b.rights), parts.join('')];
         expect(rules.includes(second, second)).to.equal(true);

@@ -2,7 +2,7 @@ import { deepStrictEqual } from 'node:assert';
 import { inspect } from 'node:util';
 import { runInNewContext } from 'node:vm';
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Snapshot } from '../../../src/actors/state/index.js';
 import { decodeState, encodeState } from '../../../src/actors/store.js';
 import { retainedBytes } from '../../support/heap.js';
@@ -39,14 +39,14 @@ describe('a snapshot of a state', () => {
     ),
   }));
 
-  it('reads as the state does after a reload', () => {
+  it('reads as the state does after a reload', async () => {
     const property = fc.property(values, (value) => {
       const expected = reloaded(value);
       expect(textOf(copyOf(value))).to.equal(textOf(expected));
       deepStrictEqual(new Snapshot(value).view({}), expected);
       deepStrictEqual(reloaded(new Snapshot(value).view({})), expected);
     });
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   });
 
   it('rejects what cannot be saved, with its path', () => {

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   FlotillaError,
   formatAddress,
@@ -52,9 +52,9 @@ describe('base: addresses', () => {
       .with.property('code', 'ADDRESS_INVALID');
   });
 
-  it('formats what it parses', () => {
+  it('formats what it parses', async () => {
     const host = fc.oneof(fc.ipV4(), fc.ipV6(), fc.domain());
-    fc.assert(
+    await fc.assert(
       fc.property(host, fc.integer({ min: 0, max: 65_535 }), (name, port) => {
         const address = { host: name, port };
         expect(parseAddress(formatAddress(address))).to.deep.equal(address);
@@ -62,8 +62,8 @@ describe('base: addresses', () => {
     );
   });
 
-  it('never throws anything but ADDRESS_INVALID', () => {
-    fc.assert(
+  it('never throws anything but ADDRESS_INVALID', async () => {
+    await fc.assert(
       fc.property(fc.string(), (text) => {
         try {
           const { host, port } = parseAddress(text);

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   certifies,
   FlotillaError,
@@ -15,8 +15,8 @@ import {
 const idText = fc.stringMatching(/^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/);
 
 describe('base: identities', () => {
-  it('takes node ids of 1-64 letters, digits, dots, underscores and dashes', () => {
-    fc.assert(fc.property(idText, (text) => nodeId(text) === text));
+  it('takes node ids of 1-64 letters, digits, dots, underscores and dashes', async () => {
+    await fc.assert(fc.property(idText, (text) => nodeId(text) === text));
     expect(nodeId('x'.repeat(64))).to.have.length(64);
   });
 
@@ -39,8 +39,8 @@ describe('base: identities', () => {
     for (const role of NODE_ROLES) expect(nodeRole(role)).to.equal(role);
   });
 
-  it('reads the identity URIs it writes', () => {
-    fc.assert(
+  it('reads the identity URIs it writes', async () => {
+    await fc.assert(
       fc.property(fc.constantFrom(...NODE_ROLES), idText, (role, id) => {
         expect(parseIdentityUri(identityUri(role, nodeId(id)))).to.deep.equal({ role, id });
       }),
@@ -48,7 +48,7 @@ describe('base: identities', () => {
     expect(identityUri('worker', nodeId('w1'))).to.equal('flotilla://worker/w1');
   });
 
-  it('accepts only exact identity URIs', () => {
+  it('accepts only exact identity URIs', async () => {
     const bad = [
       '',
       'flotilla://worker/',
@@ -62,7 +62,7 @@ describe('base: identities', () => {
       'flotilla://worker/w1\n',
     ];
     for (const uri of bad) expect(parseIdentityUri(uri), JSON.stringify(uri)).to.equal(undefined);
-    fc.assert(fc.property(fc.webUrl(), (uri) => parseIdentityUri(uri) === undefined));
+    await fc.assert(fc.property(fc.webUrl(), (uri) => parseIdentityUri(uri) === undefined));
   });
 
   it('gives every role a distinct server name', () => {

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { LatencyHistogram } from '../../../src/base/index.js';
 import { ClassLatency } from '../../../src/rpc/index.js';
 
@@ -20,8 +20,8 @@ describe('base: latency histogram', () => {
     expect([histogram.count, histogram.sumMs]).to.deep.equal([5, 10]);
   });
 
-  it('is within 12.5 % (or half a microsecond) of the sample of that rank, for any samples and percentile', () => {
-    fc.assert(
+  it('is within 12.5 % (or half a microsecond) of the sample of that rank, for any samples and percentile', async () => {
+    await fc.assert(
       fc.property(latencies, fc.double({ min: 0, max: 100, noNaN: true }), (samples, p) => {
         const sorted = [...samples].sort((a, b) => a - b);
         const exact = sorted[Math.max(1, Math.ceil((p / 100) * sorted.length)) - 1]!;
@@ -39,8 +39,8 @@ describe('base: latency histogram', () => {
     }
   });
 
-  it('is the same whether samples were recorded in one histogram or merged from two', () => {
-    fc.assert(
+  it('is the same whether samples were recorded in one histogram or merged from two', async () => {
+    await fc.assert(
       fc.property(latencies, latencies, (a, b) => {
         const merged = histogramOf(a);
         merged.merge(histogramOf(b));
@@ -50,8 +50,8 @@ describe('base: latency histogram', () => {
     );
   });
 
-  it('contains only the newer samples after an earlier state is subtracted', () => {
-    fc.assert(
+  it('contains only the newer samples after an earlier state is subtracted', async () => {
+    await fc.assert(
       fc.property(latencies, latencies, (before, since) => {
         const now = histogramOf([...before, ...since]);
         now.subtract(histogramOf(before));

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Prng } from '../../../src/base/index.js';
 
 function draw(prng: Prng, count: number): number[] {
@@ -25,8 +25,8 @@ describe('base: seeded generator', () => {
     expect(firsts.size).to.be.above(9_990);
   });
 
-  it('stays below the bound for any bound up to 2^53', () => {
-    fc.assert(
+  it('stays below the bound for any bound up to 2^53', async () => {
+    await fc.assert(
       fc.property(fc.string(), fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }), (seed, bound) => {
         const drawn = new Prng(seed).int(bound);
         expect(Number.isSafeInteger(drawn)).to.equal(true);
@@ -78,8 +78,8 @@ describe('base: seeded generator', () => {
     expect(Math.max(...counts)).to.be.below(500);
   });
 
-  it('shuffles without losing an item, and reaches every order', () => {
-    fc.assert(
+  it('shuffles without losing an item, and reaches every order', async () => {
+    await fc.assert(
       fc.property(fc.string(), fc.array(fc.integer()), (seed, items) => {
         const sorted = [...items].sort((a, b) => a - b);
         expect(new Prng(seed).shuffle([...items]).sort((a, b) => a - b)).to.deep.equal(sorted);

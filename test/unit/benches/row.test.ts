@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { findValue, median, medianRows } from '../../../benches/harness/row.js';
 
 describe('benchmark rows', () => {
@@ -9,8 +9,8 @@ describe('benchmark rows', () => {
     expect(() => median([])).to.throw(RangeError);
   });
 
-  it('the median lies between the extremes and does not depend on the order', () => {
-    fc.assert(
+  it('the median lies between the extremes and does not depend on the order', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: -1000, max: 1000 }), { minLength: 1 }), (values) => {
         const middle = median(values);
         expect(middle).to.be.within(Math.min(...values), Math.max(...values));

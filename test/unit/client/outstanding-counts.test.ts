@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type Clock, nodeId, RpcError, type RpcReason } from '../../../src/base/index.js';
 import type { CallOptions, MethodRef } from '../../../src/rpc/index.js';
 import { type FakeChannel, FakeCluster, GET, PUT } from './fake-cluster.js';
@@ -110,7 +110,7 @@ const STEP = fc.record({
 describe('the calls counted at each worker', () => {
   it('fall back to zero, however calls and streams end', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(STEP, { maxLength: 50 }), fc.integer(), async (steps, seed) => {
+      fc.property(fc.array(STEP, { maxLength: 50 }), fc.integer(), async (steps, seed) => {
         const servers = new Map<FakeChannel, FakeServer>();
         const cluster: FakeCluster = new FakeCluster({
           workers: 0,

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { chunksOf, cutIntoParts } from '../../../examples/demo/parts.js';
 import { referenceCount } from '../../../examples/demo/reference-count.js';
 import { TermCounter } from '../../../examples/demo/term-counter.js';
@@ -41,8 +41,8 @@ const piece = fc.oneof(
 const text = fc.array(piece, { maxLength: 60 }).map((pieces) => Buffer.from(pieces.join('')));
 
 describe('the demo’s count by workers', () => {
-  it('equals the reference count wherever the text is cut into parts and chunks', () => {
-    fc.assert(
+  it('equals the reference count wherever the text is cut into parts and chunks', async () => {
+    await fc.assert(
       fc.property(text, fc.integer({ min: 1, max: 40 }), fc.integer({ min: 1, max: 9 }), (bytes, part, chunk) => {
         const reference = referenceCount([{ name: 'text', bytes }]);
         expect(sorted(countInParts(bytes, part, chunk))).to.deep.equal(sorted(reference));
@@ -51,8 +51,8 @@ describe('the demo’s count by workers', () => {
     );
   });
 
-  it('equals it also for bytes that are not UTF-8', () => {
-    fc.assert(
+  it('equals it also for bytes that are not UTF-8', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), fc.integer({ min: 1, max: 9 }), (bytes, chunk) => {
         const reference = referenceCount([{ name: 'text', bytes: Buffer.from(bytes) }]);
         expect(sorted(countInParts(Buffer.from(bytes), 20, chunk))).to.deep.equal(sorted(reference));

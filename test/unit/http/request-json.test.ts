@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseMessage } from '../../../src/http/browser/index.js';
 import { parseRequestJson } from '../../../src/http/request-json.js';
 
@@ -57,9 +57,9 @@ describe('the JSON of a request', () => {
     expect(() => parseRequestJson('{"$date":"2026-01-01T00:00:00"}')).to.throw('with an offset');
   });
 
-  it('accepts every double, however many digits are printed', () => {
+  it('accepts every double, however many digits are printed', async () => {
     const doubles = fc.double({ noNaN: true, noDefaultInfinity: true }).filter((value) => value !== 0);
-    fc.assert(
+    await fc.assert(
       fc.property(doubles, (value) => {
         const forms = [String(value), value.toExponential(16), value.toExponential(18).toUpperCase()];
         expect(parseRequestJson(`[${forms}]`)).to.deep.equal([value, value, value]);
@@ -67,8 +67,10 @@ describe('the JSON of a request', () => {
     );
   });
 
-  it('accepts any JSON that JavaScript writes, leap days and padded fractions', () => {
-    fc.assert(fc.property(fc.json(), (text) => void expect(parseRequestJson(text)).to.deep.equal(JSON.parse(text))));
+  it('accepts any JSON that JavaScript writes, leap days and padded fractions', async () => {
+    await fc.assert(
+      fc.property(fc.json(), (text) => void expect(parseRequestJson(text)).to.deep.equal(JSON.parse(text))),
+    );
     const date = parseRequestJson('{"$date":"2024-02-29T23:30:00.120000-01:00"}');
     expect(date).to.deep.equal(new Date('2024-03-01T00:30:00.120Z'));
   });

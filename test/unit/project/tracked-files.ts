@@ -19,5 +19,5 @@ export function trackedFiles(): string[] {
 export function filesBelow(folder: string): string[] {
   return readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
-    .map((entry) => relative(PROJECT_ROOT, join(entry.parentPath ?? entry.path, entry.name)).replaceAll(sep, '/'));
+    .map((entry) => relative(PROJECT_ROOT, join(entry.parentPath, entry.name)).replaceAll(sep, '/'));
 }

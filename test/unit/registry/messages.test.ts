@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RpcError } from '../../../src/base/index.js';
 import { decodeLeaseReply, decodeWatchMessage } from '../../../src/registry/messages.js';
 
@@ -81,8 +81,8 @@ describe('registry messages', () => {
     expect(reasonOf(() => decodeLeaseReply({ ...LEASE, ticketKey: short }))).to.equal('PEER_VIOLATION');
   });
 
-  it('never throw anything else, whatever a peer sends', () => {
-    fc.assert(
+  it('never throw anything else, whatever a peer sends', async () => {
+    await fc.assert(
       fc.property(fc.anything(), fc.anything(), (anything, other) => {
         const messages = [anything, { ...SNAPSHOT, workers: anything }, { ...SNAPSHOT, epoch: other }];
         for (const message of messages) {

@@ -1,10 +1,10 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { backoffMs, RetryBudget } from '../../../src/rpc/retry.js';
 
 describe('backoffMs', () => {
-  it('stays between half of the bound and the bound, which grows up to its maximum', () => {
-    fc.assert(
+  it('stays between half of the bound and the bound, which grows up to its maximum', async () => {
+    await fc.assert(
       fc.property(fc.nat(2_000), fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true }), (attempt, random) => {
         const wait = backoffMs({ baseMs: 10, maxMs: 1_000 }, attempt, random);
         const bound = Math.min(1_000, 10 * 2 ** attempt);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { KV_MODEL, type KvInput, type KvOperation, type KvOutput } from '../../../src/testing/index.js';
 
 type Timed = Pick<KvOperation, 'invokedAt' | 'returnedAt'>;

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { checkKvHistory, checkLinearizable, KV_MODEL, type KvOperation } from '../../../src/testing/index.js';
 import {
   anyHistory,
@@ -105,16 +105,16 @@ describe('linearizability: bad histories', () => {
 });
 
 describe('linearizability: the search', () => {
-  it('accepts what a real execution can look like', () => {
-    fc.assert(
+  it('accepts what a real execution can look like', async () => {
+    await fc.assert(
       fc.property(realHistory, (history) => {
         expect(checkKvHistory(history).verdict).to.equal('linearizable');
       }),
     );
   });
 
-  it('rejects a real execution with one wrong read', () => {
-    fc.assert(
+  it('rejects a real execution with one wrong read', async () => {
+    await fc.assert(
       fc.property(realHistory, fc.nat(), (history, at) => {
         const moment = (at % history.length) * 100;
         const wrong = operation({ type: 'get' }, { type: 'got', value: 'never written' }, from(moment, moment));
@@ -124,9 +124,9 @@ describe('linearizability: the search', () => {
     );
   });
 
-  it('finds exactly what trying every order finds', () => {
+  it('finds exactly what trying every order finds', async () => {
     const seen = { linearizable: 0, violated: 0, undecided: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(anyHistory, (history) => {
         const { verdict: found } = checkLinearizable(history, KV_MODEL);
         seen[found] += 1;

@@ -44,7 +44,7 @@ export class SharedStream {
     if (id === 1) void this.receive();
     signal.addEventListener('abort', cancel);
     try {
-      for (let takenBytes = 0; !signal.aborted; ) {
+      for (let takenBytes = 0; !signal.aborted;) {
         const message = inbox.shift();
         if (message === undefined) {
           await inbox.arrival();

@@ -87,7 +87,7 @@ export function compareKeys(a: string, b: string): number {
 /** Position of the first key that is not smaller than `from`. */
 export function lowerBound(sortedKeys: readonly string[], from: string): number {
   let low = 0;
-  for (let high = sortedKeys.length; low < high; ) {
+  for (let high = sortedKeys.length; low < high;) {
     const middle = (low + high) >>> 1;
     if ((sortedKeys[middle] ?? from) < from) low = middle + 1;
     else high = middle;

@@ -321,7 +321,7 @@ export class VersionStore {
   reclaimSome(changesMax: number): void {
     if (this.reclaimedRevision >= this.compactRevision) return;
     const { changes } = this;
-    for (let left = changesMax; left > 0; ) {
+    for (let left = changesMax; left > 0;) {
       const revision = changes.length === 0 ? Number.POSITIVE_INFINITY : this.revisionOf(changes.at(0));
       if (revision > this.compactRevision) {
         this.reclaimedRevision = this.compactRevision;
@@ -342,7 +342,7 @@ export class VersionStore {
    */
   reclaimSmall(changesMax: number): void {
     const { changes } = this;
-    for (let left = changesMax; left > 0 && this.reclaimedRevision < this.compactRevision - 2; ) {
+    for (let left = changesMax; left > 0 && this.reclaimedRevision < this.compactRevision - 2;) {
       const revision = this.reclaimedRevision + 1;
       if (this.isChangeOf(revision, KEYS_PER_STEP)) return;
       for (; this.isChangeOf(revision, 0); left -= 1) this.reclaimReplaced(changes.shift());
@@ -551,7 +551,7 @@ function versionsFrom(
   let [first, count] = [NO_ROW, 0];
   if (key === NO_ROW) return { first, count };
   const oldest = keys.oldestOf(key);
-  for (let version = keys.newestOf(key); versions.modRevisionOf(version) >= revision; ) {
+  for (let version = keys.newestOf(key); versions.modRevisionOf(version) >= revision;) {
     if (count === countMax) return undefined;
     first = version;
     count += 1;

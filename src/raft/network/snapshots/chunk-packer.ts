@@ -110,7 +110,7 @@ export async function* inChunks(
   let filled = 0;
   let checksum = 0;
   for await (const part of parts) {
-    for (let at = 0; at < part.bytes.length; ) {
+    for (let at = 0; at < part.bytes.length;) {
       const piece = part.bytes.subarray(at, at + chunkBytes - filled);
       const known = piece.length === part.bytes.length ? part.checksum : undefined;
       checksum = known === undefined ? zlib.crc32(piece, checksum) : combineCrc32(checksum, piece, known, zlib.crc32);

@@ -152,7 +152,7 @@ export class Reassembly {
    */
   add(fragments: Buffer, isLast: boolean): void {
     const { counters } = this;
-    for (let start = 0; start < fragments.length; ) {
+    for (let start = 0; start < fragments.length;) {
       const end = fragmentEnd(fragments, start);
       if (end < 0) {
         counters.droppedMalformed += 1;

@@ -19,7 +19,7 @@ export class Notices {
     const { waiting } = this;
     if (waiting.length === 0) return;
     if (supportsNotices(native)) {
-      for (let at = 0; at < waiting.length && !native.isDgramSendQueueFull(); ) {
+      for (let at = 0; at < waiting.length && !native.isDgramSendQueueFull();) {
         let size = 0;
         while (at < waiting.length && size < DATAGRAM.length) {
           size = DATAGRAM.writeUInt8(waiting[at++] as number, size);

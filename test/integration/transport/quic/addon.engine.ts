@@ -173,7 +173,7 @@ describe('the addon', () => {
     const [data, out, read] = [randomBytes(5_000), Buffer.alloc(12_000), Buffer.alloc(6_000)];
     addon.streamSend(client, 0, data, true);
     for (let size = addon.send(client, out, 1_200); size > 0; size = addon.send(client, out, 1_200)) {
-      for (let at = 0; at < size; ) at += addon.recv(server, out.subarray(at, size), 1_200) >>> 2;
+      for (let at = 0; at < size;) at += addon.recv(server, out.subarray(at, size), 1_200) >>> 2;
     }
     expect(addon.streamRecv(server, 0, read)).to.equal(2 * data.length + 1);
     expect(read.subarray(0, data.length).equals(data)).to.equal(true);

@@ -48,7 +48,7 @@ class Tunnel {
     });
     // After a FIN, only a write reveals a reset.
     from.on('end', () => this.later(() => to.write('', () => to.end())));
-    from.on('data', (bytes) => {
+    from.on('data', (bytes: Buffer) => {
       rest = Buffer.concat([rest, bytes]);
       while (rest.length >= 5 && rest.length >= 5 + rest.readUInt16BE(3)) {
         const record = rest.subarray(0, 5 + rest.readUInt16BE(3));

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { BLOCK_HEADROOM_BYTES, BlockPool } from '../../../../src/base/bytes/block-pool.js';
 
 const KiB = 1024;
@@ -36,11 +36,11 @@ function use(pool: BlockPool, count: number, bytes: number): Buffer[] {
 }
 
 describe('base: the pool of blocks', () => {
-  it('returns a block that fits, wastes at most 25 %, and is reused for its own size', () => {
+  it('returns a block that fits, wastes at most 25 %, and is reused for its own size', async () => {
     const nearRound = fc
       .tuple(fc.integer({ min: 4, max: 7 }), fc.integer({ min: 9, max: 21 }), fc.integer({ min: 255, max: 257 }))
       .map(([quarters, bits, extra]) => quarters * 2 ** bits + extra);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.integer({ min: 2 * KiB, max: 16 * MiB }), nearRound), (bytes) => {
         const pool = new BlockPool();
         const block = pool.acquire(bytes);

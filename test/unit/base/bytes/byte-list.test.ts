@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   byteListCount,
   byteListOverhead,
@@ -9,8 +9,8 @@ import {
 } from '../../../../src/base/index.js';
 
 describe('base: byte lists', () => {
-  it('return their items', () => {
-    fc.assert(
+  it('return their items', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 50 }), { maxLength: 20 }), (items) => {
         const list = encodeByteList(items);
         expect(list.length).to.equal(items.reduce((sum, { length }) => sum + length, byteListOverhead(items.length)));
@@ -32,8 +32,8 @@ describe('base: byte lists', () => {
     expect(byteListCount(Uint8Array.of(1, 0, 0, 0, 2, 0, 0, 0, 9))).to.equal(undefined);
   });
 
-  it('are rejected when a byte is missing or extra, whatever the content', () => {
-    fc.assert(
+  it('are rejected when a byte is missing or extra, whatever the content', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (garbage) => {
         const items = decodeByteList(garbage);
         if (items === undefined) return;

@@ -1,13 +1,13 @@
 import { crc32 } from 'node:zlib';
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { combineCrc32, Prng } from '../../../../src/base/index.js';
 
 const FRAME = 64 * 1024;
 
 describe('base: the checksum of several frames', () => {
-  it('is the CRC-32 of their payload, whatever it is and wherever it ends', () => {
-    fc.assert(
+  it('is the CRC-32 of their payload, whatever it is and wherever it ends', async () => {
+    await fc.assert(
       fc.property(fc.string(), fc.integer({ min: 0, max: 4 * FRAME }), (seed, size) => {
         const payload = Buffer.from(new Prng(seed).bytes(size));
         let whole = 0;

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SendBuffer } from '../../../../src/base/index.js';
 
 type Step =
@@ -17,8 +17,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 );
 
 describe('base: send buffer', () => {
-  it('agrees with a list of bytes under any sequence of writes, takes and clears', () => {
-    fc.assert(
+  it('agrees with a list of bytes under any sequence of writes, takes and clears', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 64 }), fc.array(step), (initial, steps) => {
         const buffer = new SendBuffer(initial);
         let model = Buffer.alloc(0);

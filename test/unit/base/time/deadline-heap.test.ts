@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type Deadline, DeadlineHeap } from '../../../../src/base/index.js';
 
 describe('base: deadline heap', () => {
@@ -48,14 +48,14 @@ describe('base: deadline heap', () => {
     expect(heap.size).to.equal(1);
   });
 
-  it('agrees with a sorted list under any sequence of additions, pops and removals', () => {
+  it('agrees with a sorted list under any sequence of additions, pops and removals', async () => {
     type Step = { readonly add: number } | { readonly remove: number } | 'pop';
     const step: fc.Arbitrary<Step> = fc.oneof(
       fc.record({ add: fc.integer({ min: 0, max: 20 }) }),
       fc.record({ remove: fc.nat() }),
       fc.constant<Step>('pop'),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
         const heap = new DeadlineHeap<number>();
         let model: Deadline<number>[] = [];

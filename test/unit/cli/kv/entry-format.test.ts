@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { UsageError } from '../../../../src/cli/failure.js';
 import { entryJson, entryLine, eventJson, eventLine, oneLine } from '../../../../src/cli/kv/entry-format.js';
 import { selectionOf } from '../../../../src/cli/kv/options.js';
@@ -11,11 +11,11 @@ function entry(key: string, value: string | Uint8Array, lease = 0): MetadataEntr
 }
 
 describe('keys and values on the command line', () => {
-  it('take one line each, whatever they contain', () => {
+  it('take one line each, whatever they contain', async () => {
     expect(entryLine(entry('a', 'b c'))).to.equal('a\tb c');
     expect(entryLine(entry('a\tb', 'c\nd\\'))).to.equal('a\\tb\tc\\nd\\\\');
     expect(entryLine(entry('a', Buffer.from([0xff, 0])))).to.equal('a\tbase64:/wA=');
-    fc.assert(
+    await fc.assert(
       fc.property(fc.string({ unit: 'binary' }), (text) => {
         expect(JSON.parse(`"${oneLine(text).replaceAll('"', '\\"')}"`)).to.equal(text);
         expect(oneLine(text)).to.not.match(/[\t\n\r]/);
@@ -103,8 +103,8 @@ describe('a transaction on the command line', () => {
     }
   });
 
-  it('never fails in another way, whatever the document is', () => {
-    fc.assert(
+  it('never fails in another way, whatever the document is', async () => {
+    await fc.assert(
       fc.property(fc.jsonValue(), (document) => {
         try {
           parseTransaction(document);

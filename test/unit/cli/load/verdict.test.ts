@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { TestPlan } from '../../../../src/cli/load/measure-load.js';
 import { RpcError } from '../../../../src/index.js';
 import type { FakeLoadClock } from './fake-clock.js';
@@ -94,7 +94,7 @@ describe('a worse service never gets a better verdict', () => {
     it(`in a test of ${name}`, async () => {
       const timeout = fc.constantFrom<number>(...timeouts);
       await fc.assert(
-        fc.asyncProperty(plans, timeout, thresholds, faults, slowdown, async (plan, timeoutMs, limit, all, ms) => {
+        fc.property(plans, timeout, thresholds, faults, slowdown, async (plan, timeoutMs, limit, all, ms) => {
           const at = (call: number) => all.filter((fault) => fault.call === call);
           const better: Calls = (call) => worstOf({ ms: 10 }, ...at(call).map(({ own }) => own));
           const worse: Calls = (call) => worstOf({ ms }, better(call), ...at(call).map(({ added }) => added));
@@ -112,7 +112,7 @@ describe('a worse service never gets a better verdict', () => {
     const workMs = fc.integer({ min: 20, max: 120 });
     const plan = fc.constantFrom<Partial<TestPlan>>({ ratePerSecond: 40 }, { concurrency: 4 });
     await fc.assert(
-      fc.asyncProperty(plan, workMs, workMs, fc.integer({ min: 15, max: 40 }), async (load, one, other, rate) => {
+      fc.property(plan, workMs, workMs, fc.integer({ min: 15, max: 40 }), async (load, one, other, rate) => {
         const passes = async (ms: number): Promise<boolean> =>
           (await simulate({ ...load, durationMs: 1_000 }, hasSlots(2, ms), `rate>=${rate}`)).verdict === 'passed';
         return !(await passes(Math.max(one, other))) || (await passes(Math.min(one, other)));

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { BUILTIN_SERVICES, type WordCounts } from '../../../../src/cli/serving/builtin-services.js';
 import { encodeMessage } from '../../../../src/rpc/index.js';
 import { rejects } from '../../../support/rejects.js';
@@ -52,7 +52,7 @@ describe('the built-in services', () => {
 
   it('text.count loses no word of any text', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.constantFrom('a', 'b', 'Ab', '9', 'constructor', 'ñ')), async (words) => {
+      fc.property(fc.array(fc.constantFrom('a', 'b', 'Ab', '9', 'constructor', 'ñ')), async (words) => {
         const { counts, total } = await count(words.join(' - '));
         const sum = Object.values(counts).reduce((before, each) => before + each, 0);
         return total === words.length && sum === total;

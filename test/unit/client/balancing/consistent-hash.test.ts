@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ConsistentHash } from '../../../../src/client/balancing/strategy.js';
 import { candidate, candidates, pickContext, seededRandom, type TestCandidate } from '../workers/candidate.js';
 
@@ -17,8 +17,8 @@ function owners(list: readonly TestCandidate[]): Map<string, string> {
 }
 
 describe('consistentHash', () => {
-  it('moves only the keys of the worker that left', () => {
-    fc.assert(
+  it('moves only the keys of the worker that left', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 2, max: 12 }), fc.nat(11), (count, which) => {
         const list = candidates(count);
         const left = list[which % count]!;

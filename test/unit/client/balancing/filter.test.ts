@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { FlotillaError } from '../../../../src/base/index.js';
 import { parseFilter } from '../../../../src/client/balancing/filter.js';
 
@@ -80,9 +80,9 @@ describe('parseFilter', () => {
     expect(messageOf('a="b')).to.match(/expected a closing quote for this one at position 3/);
   });
 
-  it('parses any text or rejects it with FILTER_INVALID', () => {
+  it('parses any text or rejects it with FILTER_INVALID', async () => {
     const token = fc.constantFrom('a', 'in', 'not', '(', ')', ',', '=', '!=', '!', '"', ' ', 'é', '\n');
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.string(),

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   createStrategy,
   LeastConnections,
@@ -20,7 +20,7 @@ function counts(picks: (TestCandidate | undefined)[]): Record<string, number> {
 
 describe('every balancing strategy', () => {
   for (const name of STRATEGY_NAMES) {
-    it(`${name} picks an eligible worker whenever there is one, and none otherwise`, () => {
+    it(`${name} picks an eligible worker whenever there is one, and none otherwise`, async () => {
       const worker = fc.record({
         outstanding: fc.nat(100),
         othersLoad: fc.nat(100),
@@ -31,7 +31,7 @@ describe('every balancing strategy', () => {
         usability: fc.constantFrom<Usability>(0, 1, 2),
         excluded: fc.boolean(),
       });
-      fc.assert(
+      await fc.assert(
         fc.property(
           fc.array(worker, { maxLength: 8 }),
           fc.constantFrom<Usability>(1, 2),

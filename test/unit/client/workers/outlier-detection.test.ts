@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { newOutlierRecord, OutlierDetector } from '../../../../src/client/workers/outlier-detection.js';
 import { parseOptions } from '../../../../src/config/index.js';
 
@@ -44,8 +44,8 @@ describe('OutlierDetector', () => {
     expect(worker.ejectedUntilMs - now).to.equal(100);
   });
 
-  it('never ejects more than half of the workers', () => {
-    fc.assert(
+  it('never ejects more than half of the workers', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 9 }), fc.array(fc.tuple(fc.nat(8), fc.nat(500))), (count, events) => {
         const detector = new OutlierDetector({ ...OUTLIER, consecutiveFailures: 2, ejectionBaseMs: 300 });
         const workers = Array.from({ length: count }, newOutlierRecord);

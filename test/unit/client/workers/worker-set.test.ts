@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { nodeId, RpcError } from '../../../../src/base/index.js';
 import { errorOf, type FakeChannel, FakeCluster, GET, PUT } from '../fake-cluster.js';
 
@@ -22,7 +22,7 @@ describe('the workers of a cluster client', () => {
       ms: fc.nat(2_000),
     } as const);
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 60 }), fc.integer(), async (steps, seed) => {
+      fc.property(fc.array(step, { maxLength: 60 }), fc.integer(), async (steps, seed) => {
         let auto: FakeChannel['auto'];
         const cluster = new FakeCluster({ workers: 3, seed, onChannel: (channel) => Object.assign(channel, { auto }) });
         const calls: Promise<unknown>[] = [];

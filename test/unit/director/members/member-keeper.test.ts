@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type NodeId, nodeId } from '../../../../src/base/index.js';
 import { nextChange, type SeenMember } from '../../../../src/director/members/member-keeper.js';
 import type { MemberId } from '../../../../src/raft/index.js';
@@ -49,10 +49,10 @@ describe('the next membership change', () => {
     expect(planned('v v v- l', { voters: 5 })).to.deep.equal(['d4', undefined]);
   });
 
-  it('never reduces fault tolerance, and never demotes a responsive voter', () => {
+  it('never reduces fault tolerance, and never demotes a responsive voter', async () => {
     const word = fc.constantFrom('v', 'v-', 'vx', 'l', 'lx', 'b');
     const wishes = fc.record({ voters: fc.nat(9), replaceAfterMs: fc.constantFrom(0, 60_000) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(word, { maxLength: 8 }), wishes, (words, wished) => {
         const members = seen(['v', ...words].join(' '));
         const next = nextChange(members, { ...WISHES, ...wished });

@@ -58,7 +58,7 @@ export function dataFrame(stream: number, text: string, flags = 0): Buffer {
 
 function answersIn(bytes: Buffer): Answer[] {
   const answers: Answer[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const end = at + FRAME_HEAD_BYTES + bytes.readUIntBE(at, 3);
     const payload = bytes.subarray(at + FRAME_HEAD_BYTES, end);
     answers.push({ type: bytes[at + 3]!, stream: bytes.readUInt32BE(at + 5), payload });

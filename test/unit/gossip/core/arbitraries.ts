@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { nodeId } from '../../../../src/base/index.js';
 import type { Alive, GossipMessage, StateEntry } from '../../../../src/gossip/core/messages.js';
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { nodeId } from '../../../../src/base/index.js';
 import { suspicionMinMs } from '../../../../src/gossip/core/detection/suspicions.js';
 import type { GossipEffects, OutgoingDatagram } from '../../../../src/gossip/core/effects.js';
@@ -178,8 +178,8 @@ describe('a gossip core', () => {
     expect(core.member(w(0))?.incarnation).to.equal(2);
   });
 
-  it('raises no incarnation but its own', () => {
-    fc.assert(
+  it('raises no incarnation but its own', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.array(message, { maxLength: 4 }), { maxLength: 20 }), (datagrams) => {
         const core = coreOf(3);
         const claimed = new Map([0, 1, 2, 3].map((i) => [w(i), 1]));
@@ -196,7 +196,7 @@ describe('a gossip core', () => {
     );
   });
 
-  it('never throws, never lowers an incarnation and stays within the datagram size, whatever members send', () => {
+  it('never throws, never lowers an incarnation and stays within the datagram size, whatever members send', async () => {
     const ids = fc.nat(4).map(w);
     const incarnation = fc.nat(5);
     const about = fc.oneof(
@@ -208,7 +208,7 @@ describe('a gossip core', () => {
       message,
     );
     const step = fc.tuple(fc.nat(5), fc.array(about, { maxLength: 30 }), fc.nat(3_000));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const core = coreOf(4);
         const seen = new Map<string, number>();
@@ -259,8 +259,8 @@ describe('a gossip core', () => {
     expect(core.member(w(1))?.state).to.equal('suspect');
   });
 
-  it('does what is due when it is called exactly at its deadline, whatever the clock’s fraction', () => {
-    fc.assert(
+  it('does what is due when it is called exactly at its deadline, whatever the clock’s fraction', async () => {
+    await fc.assert(
       fc.property(fc.double({ min: 0, max: 1e9, noNaN: true }), fc.nat(), (lateMs, seed) => {
         const options = testGossipOptions();
         const core = new GossipCore({

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { nodeId, Prng } from '../../../../src/base/index.js';
 import { BroadcastQueue, retransmitLimit } from '../../../../src/gossip/core/broadcast-queue.js';
 import { messageSize } from '../../../../src/gossip/core/codec/datagram-codec.js';
@@ -116,8 +116,8 @@ describe('the broadcast queue (SWIM, section 4.1)', () => {
     expect(queue.has(w(1))).to.equal(false);
   });
 
-  it('never exceeds the space in a datagram, or adds an update twice', () => {
-    fc.assert(
+  it('never exceeds the space in a datagram, or adds an update twice', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(30), fc.boolean())), fc.integer({ min: 0, max: 200 }), (puts, room) => {
         const queue = new BroadcastQueue();
         for (const [index, isCritical] of puts) queue.put(isCritical ? suspect(index) : factOf(index), isCritical);
@@ -151,8 +151,8 @@ describe('the order of probes (SWIM, section 4.3)', () => {
     expect(new ProbeOrder().next(random, () => true)).to.equal(-1);
   });
 
-  it('keeps its guarantee while members join and leave', () => {
-    fc.assert(
+  it('keeps its guarantee while members join and leave', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(20), fc.boolean())), fc.nat(), (changes, seed) => {
         const order = new ProbeOrder();
         const members = new Set<number>();

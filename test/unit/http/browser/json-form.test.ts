@@ -1,6 +1,6 @@
 import { deepStrictEqual } from 'node:assert';
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseMessage, stringifyMessage } from '../../../../src/http/browser/index.js';
 
 const TAGS = ['$bytes', '$date', '$bigint', '$number', '$undefined', '$set', '$map', '$object', '$Int8Array'];
@@ -27,7 +27,7 @@ describe('the JSON form of messages', () => {
     });
   }
 
-  it("keeps every message, also one whose keys are the form's tags", () => {
+  it("keeps every message, also one whose keys are the form's tags", async () => {
     const key = fc.constantFrom(...TAGS, '__proto__', 'toJSON', 'constructor', 'a');
     const { message } = fc.letrec((tie) => ({
       message: fc.oneof(
@@ -48,7 +48,7 @@ describe('the JSON form of messages', () => {
       ),
     }));
     const roundTrip = fc.property(message, (value) => deepStrictEqual(parseMessage(stringifyMessage(value)), value));
-    fc.assert(roundTrip, { numRuns: 300 });
+    await fc.assert(roundTrip, { numRuns: 300 });
   });
 
   it('escapes an object that looks like a tag once its undefined fields are left out', () => {

@@ -7,7 +7,7 @@ import { MetadataCluster } from '../../../support/metadata-cluster.js';
 describe('metadata writes', () => {
   it('are executed once, whatever happens to proposals, leaders and connections', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.constantFrom<Fate>('ok', 'ok', 'executedUnknown', 'notExecutedUnknown', 'lost', 'silent'), {
           minLength: 20,
           maxLength: 60,

@@ -32,7 +32,7 @@ describe('metadata leases', () => {
 
   it('are reported as lost at the client before they end at the cluster', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.integer({ min: 100, max: 20_000 }),
         fc.integer({ min: 0, max: 30_000 }),
         fc.array(fc.record({ afterMs: fc.nat(4_000), leader: fc.constantFrom(0, 1, 2, undefined) }), { maxLength: 5 }),
@@ -182,7 +182,7 @@ describe('metadata locks', () => {
 
   it('never have two holders, under any partition or leader change', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(
           fc.record({ afterMs: fc.nat(3_000), client: fc.nat(2), leader: fc.constantFrom(0, 1, 2, undefined) }),
           {

@@ -81,7 +81,7 @@ describe('metadata watches', () => {
 
   it('deliver every event once, while directors come and go', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(
           fc.record({
             director: fc.nat(2),

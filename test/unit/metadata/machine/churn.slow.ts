@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Prng } from '../../../../src/base/index.js';
 import { type KvWatch, prefixRange, type TxnOp, type WatchEvent } from '../../../../src/metadata/index.js';
 import type { KvState } from '../../../../src/metadata/machine/state.js';
@@ -106,8 +106,8 @@ class Churn {
 describe('metadata/machine: a store under change', () => {
   const seeds = fc.string({ minLength: 5, maxLength: 5 });
 
-  it('agrees with a simple model about every readable revision and about its size', () => {
-    fc.assert(
+  it('agrees with a simple model about every readable revision and about its size', async () => {
+    await fc.assert(
       fc.property(seeds, (seed) => {
         const churn = new Churn(seed);
         const { kv, plain } = churn;
@@ -134,7 +134,7 @@ describe('metadata/machine: a store under change', () => {
 
   it('writes each snapshot as it was when it was taken, even if it is read late or other snapshots were abandoned', async () => {
     await fc.assert(
-      fc.asyncProperty(seeds, async (seed) => {
+      fc.property(seeds, async (seed) => {
         const churn = new Churn(seed);
         const { kv, random } = churn;
         const open: {
@@ -170,7 +170,7 @@ describe('metadata/machine: a store under change', () => {
 
   it('is equal in a member that started from a snapshot, including its size and history', async () => {
     await fc.assert(
-      fc.asyncProperty(seeds, async (seed) => {
+      fc.property(seeds, async (seed) => {
         const churn = new Churn(seed);
         for (let i = 0; i < 300; i += 1) churn.step();
         const other = await churn.kv.restored();
@@ -195,8 +195,8 @@ describe('metadata/machine: a store under change', () => {
     );
   });
 
-  it('never changes a value that it has returned, and gives watches every change with the previous value', () => {
-    fc.assert(
+  it('never changes a value that it has returned, and gives watches every change with the previous value', async () => {
+    await fc.assert(
       fc.property(seeds, (seed) => {
         const churn = new Churn(seed);
         const { kv, plain } = churn;

@@ -1,11 +1,11 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { IdCache } from '../../../../src/metadata/machine/id-cache.js';
 
 describe('metadata/machine: the cache by id', () => {
-  it('returns the item that was set for an id, or nothing, whatever other ids were set or forgotten', () => {
+  it('returns the item that was set for an id, or nothing, whatever other ids were set or forgotten', async () => {
     const step = fc.record({ id: fc.integer({ min: 1, max: 200 }), isForgotten: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 300 }), (steps) => {
         const cache = new IdCache<{ readonly id: number; readonly at: number }>();
         const model = new Map<number, number>();

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Prng } from '../../../../src/base/index.js';
 import { type KvWatch, prefixRange, singleKey } from '../../../../src/metadata/index.js';
 import { VersionTable } from '../../../../src/metadata/machine/versions/version-table.js';
@@ -112,6 +112,6 @@ describe('metadata/machine: watches of a single key', () => {
         }
       }
     };
-    await fc.assert(fc.asyncProperty(fc.nat(), run), { numRuns: 100 });
+    await fc.assert(fc.property(fc.nat(), run), { numRuns: 100 });
   });
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Comparison, KvCommand, TxnOp } from '../../../../src/metadata/index.js';
 import type { KvRequest } from '../../../../src/metadata/protocol/command.js';
 import { bytesOf, del, put, range } from './kv-harness.js';

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decodeByteList, encodeByteList, LIMITS, Prng } from '../../../../src/base/index.js';
 import { encodeRequest, type KvCommand, prefixRange, singleKey, type TxnStep } from '../../../../src/metadata/index.js';
 import { checkRequest } from '../../../../src/metadata/machine/check-command.js';
@@ -49,7 +49,7 @@ function countOf(kv: KvHarness): number {
 }
 
 function drain(watch: KvWatch): WatchEvent[] {
-  for (const events: WatchEvent[] = []; ; ) {
+  for (const events: WatchEvent[] = []; ;) {
     const answer = watch.poll(1_000);
     if (answer.type === 'compacted') throw new Error(`compacted: ${answer.oldestRevision}`);
     events.push(...answer.events);
@@ -137,8 +137,8 @@ describe('metadata/machine: commands with very many keys', () => {
     expect(inSteps(kv, [del(ALL)], () => undefined)[0]).to.include({ deleted: 1 });
   });
 
-  it('have the same effect and reply in steps as in a single pass', () => {
-    fc.assert(
+  it('have the same effect and reply in steps as in a single pass', async () => {
+    await fc.assert(
       fc.property(fc.array(command, { maxLength: 40 }), (commands) => {
         const [once, stepped] = [new KvState(), new KvState()];
         const answerOf = (state: KvState, request: KvRequest, run: () => KvAnswer): KvAnswer => {

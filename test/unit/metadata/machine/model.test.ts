@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Comparison, KvCommand, RangeOp, TxnOp } from '../../../../src/metadata/index.js';
 import type { KvAnswer } from '../../../../src/metadata/protocol/reply.js';
 import { command } from './kv-commands.js';
@@ -189,8 +189,8 @@ function withoutBufferJson(value: unknown): unknown {
 }
 
 describe('metadata/machine: model', () => {
-  it('agrees with the state machine about every answer and every readable revision', () => {
-    fc.assert(
+  it('agrees with the state machine about every answer and every readable revision', async () => {
+    await fc.assert(
       fc.property(fc.array(command, { maxLength: 60 }), (commands) => {
         const kv = new KvHarness();
         const model = new Model();

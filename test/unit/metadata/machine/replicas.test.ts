@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decodeByteList, encodeByteList, FlotillaError, LIMITS, Prng } from '../../../../src/base/index.js';
 import { encodeRequest, KvMachine, prefixRange } from '../../../../src/metadata/index.js';
 import { decodeReply } from '../../../../src/metadata/protocol/reply-codec.js';
@@ -15,41 +15,35 @@ describe('metadata/machine: replicas', () => {
     const entries = fc.array(fc.array(request, { minLength: 1, maxLength: 4 }), { maxLength: 30 });
     const level = fc.constantFrom(1, 4, 5);
     await fc.assert(
-      fc.asyncProperty(
-        entries,
-        fc.nat(30),
-        fc.integer({ min: 1, max: 500 }),
-        level,
-        async (log, midway, piece, known) => {
-          const first = new KvHarness().atLevel(known);
-          let second = new KvHarness().atLevel(known);
-          for (const [at, batch] of [LEASES, ...log].entries()) {
-            if (at === midway + 1) {
-              const bytes = await collect(first.machine.snapshot());
-              second = new KvHarness();
-              await second.machine.restore(inPieces(bytes, piece));
-              expect((await collect(second.machine.snapshot())).equals(bytes)).to.equal(true);
-            }
-            expect(second.apply(...batch)).to.deep.equal(first.apply(...batch));
+      fc.property(entries, fc.nat(30), fc.integer({ min: 1, max: 500 }), level, async (log, midway, piece, known) => {
+        const first = new KvHarness().atLevel(known);
+        let second = new KvHarness().atLevel(known);
+        for (const [at, batch] of [LEASES, ...log].entries()) {
+          if (at === midway + 1) {
+            const bytes = await collect(first.machine.snapshot());
+            second = new KvHarness();
+            await second.machine.restore(inPieces(bytes, piece));
+            expect((await collect(second.machine.snapshot())).equals(bytes)).to.equal(true);
           }
-          expect(second.machine.stateHash()).to.equal(first.machine.stateHash());
-          expect(second.machine.bytes).to.equal(first.machine.bytes);
-          const told = [first, second].map(({ machine }) => {
-            const fromRevision = machine.compactRevision + 1;
-            return machine
-              .watch({ range: prefixRange(''), fromRevision, withPrevious: true }, () => undefined)
-              .poll(10_000);
-          });
-          expect(told[1]).to.deep.equal(told[0]);
-        },
-      ),
+          expect(second.apply(...batch)).to.deep.equal(first.apply(...batch));
+        }
+        expect(second.machine.stateHash()).to.equal(first.machine.stateHash());
+        expect(second.machine.bytes).to.equal(first.machine.bytes);
+        const told = [first, second].map(({ machine }) => {
+          const fromRevision = machine.compactRevision + 1;
+          return machine
+            .watch({ range: prefixRange(''), fromRevision, withPrevious: true }, () => undefined)
+            .poll(10_000);
+        });
+        expect(told[1]).to.deep.equal(told[0]);
+      }),
       { numRuns: 200 },
     );
   });
 
-  it('do the same with commands one by one and with the list of them', () => {
+  it('do the same with commands one by one and with the list of them', async () => {
     const entries = fc.array(fc.array(request, { minLength: 1, maxLength: 4 }), { maxLength: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(entries, fc.uint8Array({ maxLength: 20 }), (log, nonsense) => {
         const [one, listed, silent] = [crc32, crc32, crc32].map((checksum) => new KvMachine(checksum));
         for (const [at, batch] of [LEASES, ...log].entries()) {

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { LIMITS } from '../../../../src/base/index.js';
 import { transactionResultOf } from '../../../../src/metadata/client/transaction.js';
 import type { Comparison, KvCommand, TxnCommand, TxnStep } from '../../../../src/metadata/index.js';
@@ -48,9 +48,9 @@ const transaction = (step: fc.Arbitrary<TxnStep>) =>
   fc.tuple(fc.array(step, { maxLength: 3 }), fc.array(comparison, { maxLength: 1 })).map(([ops, ifs]) => txn(ops, ifs));
 
 describe('metadata: a range that does not name Flotilla’s own keys', () => {
-  it('has the answer that it would have without them, and leaves them as they are', () => {
+  it('has the answer that it would have without them, and leaves them as they are', async () => {
     const command = fc.oneof(op, transaction(fc.oneof(op, transaction(op))));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.subarray(ORDINARY), command, (keys, asked) => {
         const store = storeWith([...keys, ...OWN]);
         expect(execute(store, asked)).to.deep.equal(storeWith(keys).apply(asked)[0]!.answer);
@@ -60,8 +60,8 @@ describe('metadata: a range that does not name Flotilla’s own keys', () => {
     );
   });
 
-  it('has that answer also without a log entry', () => {
-    fc.assert(
+  it('has that answer also without a log entry', async () => {
+    await fc.assert(
       fc.property(fc.subarray(ORDINARY), read, transaction(read), (keys, one, several) => {
         const [{ machine }, plain] = [storeWith([...keys, ...OWN]), storeWith(keys)];
         expect(machine.range(one)).to.deep.equal(plain.apply(one)[0]!.answer);

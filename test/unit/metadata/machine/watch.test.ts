@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type KvWatch, prefixRange, RESERVED_PREFIX, singleKey } from '../../../../src/metadata/index.js';
 import { contains, withoutReserved } from '../../../../src/metadata/protocol/key-value.js';
 import { del, KvHarness, put, textOf } from './kv-harness.js';
@@ -57,14 +57,14 @@ describe('metadata/machine: watches', () => {
     expect(woken).to.deep.equal(['prefix at 2', 'key at 3']);
   });
 
-  it('are woken by the keys of their ranges only, and return all of them, while other watches come and go', () => {
+  it('are woken by the keys of their ranges only, and return all of them, while other watches come and go', async () => {
     const text = fc.string({ unit: fc.constantFrom('\u0001', 'a', 'b', '\u00ff'), maxLength: 2 });
     const ranges = fc.array(fc.tuple(text, fc.option(text, { nil: undefined })), { minLength: 1, maxLength: 4 });
     const keys = fc.array(
       text.filter((key) => key !== ''),
       { minLength: 1, maxLength: 4 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(ranges, keys, fc.nat(4), fc.boolean(), (all, written, cancelled, inOneEntry) => {
         const kv = new KvHarness();
         const woken = new Set<number>();

@@ -1,13 +1,13 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decodeReply, readPutReply } from '../../../../src/metadata/protocol/reply-codec.js';
 import { encodePutReply, encodeReply, putReplyBytes } from '../../../../src/metadata/protocol/reply-encoder.js';
 
 describe('metadata/protocol: the reply to a plain put', () => {
-  it('has the same bytes as the general encoder makes, and the length that is counted for it', () => {
+  it('has the same bytes as the general encoder makes, and the length that is counted for it', async () => {
     const edges = Array.from({ length: 8 }, (_, i) => 0x80 ** i).flatMap((scale) => [scale - 1, scale, scale + 1]);
     const revision = fc.oneof(fc.maxSafeNat(), fc.nat(300), fc.constantFrom(...edges, Number.MAX_SAFE_INTEGER));
-    fc.assert(
+    await fc.assert(
       fc.property(revision, (at) => {
         const bytes = encodePutReply(at);
         const long = encodeReply({ revision: at, answer: { type: 'put', previous: undefined } });
@@ -19,7 +19,7 @@ describe('metadata/protocol: the reply to a plain put', () => {
     );
   });
 
-  it('is decoded like any reply, and other bytes are not mistaken for it', () => {
+  it('is decoded like any reply, and other bytes are not mistaken for it', async () => {
     const item = { key: 'k', value: Buffer.from('v'), createRevision: 1, modRevision: 2, version: 3, lease: 0 };
     const others = [
       encodeReply({ revision: 7, answer: { type: 'put', previous: item } }),
@@ -35,7 +35,7 @@ describe('metadata/protocol: the reply to a plain put', () => {
       if (at < bytes.length) bytes[at] = byte;
       return bytes;
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(short, near), (bytes) => {
         const revision = readPutReply(bytes, 0, bytes.length);
         if (revision >= 0)

@@ -253,7 +253,7 @@ describe('metadata/machine: watches of a long history', () => {
     kv.apply(put('wanted', ''));
     const watch = kv.machine.watch({ range: { from: 'wanted', to }, fromRevision: 1 }, () => undefined);
     const answers: string[] = [];
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       const answer = watch.poll(10);
       if (answer.type !== 'events') throw new Error('expected: events');
       answers.push(`${answer.events.length} ${answer.revision}`);

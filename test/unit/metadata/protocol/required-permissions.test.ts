@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { LIMITS } from '../../../../src/base/index.js';
 import type { KvCommand } from '../../../../src/metadata/index.js';
 import { textOfKey } from '../../../../src/metadata/protocol/key-text.js';
@@ -8,9 +8,9 @@ import { prefixPermission, requiredPermissions } from '../../../../src/metadata/
 import { del, put, range } from '../machine/kv-harness.js';
 
 describe('metadata/protocol: required permissions of commands', () => {
-  it('name the longest common prefix of a range', () => {
+  it('name the longest common prefix of a range', async () => {
     const key = fc.string({ unit: fc.constantFrom('a', 'b', 'c', '\xff'), maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(key, key, (from, to) => {
         let prefix = from;
         while (to > (prefixRange(prefix).to ?? to)) prefix = prefix.slice(0, -1);
@@ -42,9 +42,9 @@ describe('metadata/protocol: required permissions of commands', () => {
     for (const [command, rights] of cases) expect(requiredPermissions(command)).to.deep.equal(rights);
   });
 
-  it('cover every key of a range', () => {
+  it('cover every key of a range', async () => {
     const key = fc.string({ unit: fc.constantFrom('a', 'b', '/', '\u00ff'), maxLength: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(key, fc.option(key, { nil: undefined }), key, (from, to, other) => {
         const right = prefixPermission('read', { from, to });
         if (!contains({ from, to }, other)) return;

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { nodeId } from '../../../../src/base/index.js';
 import { logIndex, memberId } from '../../../../src/raft/core/ids.js';
 import { isJoint } from '../../../../src/raft/core/membership/cluster-config.js';
@@ -68,9 +68,9 @@ describe('raft membership changes (4.3)', () => {
 });
 
 describe('the bytes of a configuration', () => {
-  it('round-trip', () => {
+  it('round-trip', async () => {
     const ids = fc.uniqueArray(fc.integer({ min: 1, max: 2 ** 48 }), { minLength: 1, maxLength: 9 });
-    fc.assert(
+    await fc.assert(
       fc.property(ids, fc.array(fc.integer({ min: 1, max: 15 }), { minLength: 9, maxLength: 9 }), (given, flags) => {
         const sorted = [...given].sort((a, b) => a - b);
         const set = (bit: number) =>
@@ -87,9 +87,9 @@ describe('the bytes of a configuration', () => {
     );
   });
 
-  it('are rejected when they are anything else', () => {
+  it('are rejected when they are anything else', async () => {
     const good = encodeConfig(THREE);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), fc.nat(good.length - 1), (garbage, cut) => {
         expect(() => decodeConfig(garbage)).to.not.throw();
         expect(decodeConfig(good.subarray(0, cut))).to.equal(undefined);

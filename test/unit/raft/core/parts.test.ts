@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { logIndex, memberId, term } from '../../../../src/raft/core/ids.js';
 import { HeartbeatRounds } from '../../../../src/raft/core/leadership/leadership.js';
 import { RaftLog } from '../../../../src/raft/core/log/log.js';
@@ -25,9 +25,9 @@ describe('raft quorums', () => {
     expect(quorumValue({ voters: ids(1, 2), outgoing: ids(3, 4, 5) }, of({ 1: 9, 2: 9, 3: 4, 4: 2 }))).to.equal(2);
   });
 
-  it('the quorum value is the highest that a majority of each half has reached', () => {
+  it('the quorum value is the highest that a majority of each half has reached', async () => {
     const half = fc.uniqueArray(fc.integer({ min: 1, max: 9 }), { minLength: 1, maxLength: 7 });
-    fc.assert(
+    await fc.assert(
       fc.property(half, half, fc.array(fc.nat(9), { minLength: 10, maxLength: 10 }), (voters, outgoing, values) => {
         const reachedBy = (id: MemberId) => values[id] ?? 0;
         const held = (list: number[], value: number) => list.filter((id) => (values[id] ?? 0) >= value).length;

@@ -1,14 +1,14 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decodeByteList, encodeByteList } from '../../../../src/base/index.js';
 import { encodeCommands } from '../../../../src/raft/group/proposals/pending-batch.js';
 import { bytes, endOf, GroupCluster, type GroupNode } from '../../../support/group-cluster.js';
 import type { ListMachine } from '../../../support/list-machine.js';
 
 describe('raft/group: batches', () => {
-  it('the payload of an entry decodes to its commands, single or listed', () => {
+  it('the payload of an entry decodes to its commands, single or listed', async () => {
     const command = fc.uint8Array({ maxLength: 50 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.oneof(command, fc.array(command, { maxLength: 5 })), { maxLength: 20 }), (commands) => {
         const payload = encodeCommands(
           commands.map((given) =>

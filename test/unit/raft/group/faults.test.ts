@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Prng } from '../../../../src/base/index.js';
 import { DiskStores } from '../../../support/disk-stores.js';
 import { bytes, endOf, GroupCluster } from '../../../support/group-cluster.js';
@@ -11,7 +11,7 @@ const NOT_EXECUTED = ['NO_LEADER', 'NOT_LEADER', 'PROPOSAL_LOST', 'PROPOSALS_FUL
 describe('raft/group: under faults', () => {
   it('the outcome reported for a command is true, and all members converge', async () => {
     const seeds = fc.integer({ min: 0, max: 2 ** 31 });
-    await fc.assert(fc.asyncProperty(seeds, answersAreTrue), { numRuns: 12 });
+    await fc.assert(fc.property(seeds, answersAreTrue), { numRuns: 12 });
   });
 });
 

@@ -1,5 +1,5 @@
 /** Raft messages for property tests. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { RaftMessage, ReadId } from '../../../../src/raft/core/message.js';
 import {
   type GroupId,

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { entryBytes, type LogEntry, writeEntry } from '../../../../src/raft/index.js';
 import { type MessageEnvelope, readMessages } from '../../../../src/raft/network/decode-messages.js';
 import { messageBytes, writeMessage } from '../../../../src/raft/network/encode-messages.js';
@@ -18,8 +18,8 @@ function encode(envelopes: readonly MessageEnvelope[]): Buffer {
 }
 
 describe('the codec of Raft messages', () => {
-  it('round-trips every sequence of messages, in exactly the announced size', () => {
-    fc.assert(
+  it('round-trips every sequence of messages, in exactly the announced size', async () => {
+    await fc.assert(
       fc.property(fc.array(anyEnvelope, { maxLength: 6 }), (envelopes) => {
         expect(readMessages(encode(envelopes))).to.deep.equal(envelopes);
       }),
@@ -27,16 +27,15 @@ describe('the codec of Raft messages', () => {
     );
   });
 
-  it('reads every type of message', () => {
+  it('reads every type of message', async () => {
     const seen = new Set<string>();
-    for (const { message } of fc.sample(anyEnvelope, 2_000)) seen.add(message.type);
+    for (const { message } of await fc.sample(anyEnvelope, { numRuns: 2_000 })) seen.add(message.type);
     expect(seen.size).to.equal(16);
   });
 
-  it('carries entries in the same encoding as the log file', () => {
-    fc.assert(
-      fc.property(anyEntry, (entry: LogEntry) => {
-        const [sample] = fc.sample(anyEnvelope, 1) as [MessageEnvelope];
+  it('carries entries in the same encoding as the log file', async () => {
+    await fc.assert(
+      fc.property(anyEntry, anyEnvelope, (entry: LogEntry, sample) => {
         const previous = { index: 1, term: 1 };
         const message = { ...sample.message, type: 'appendRequest', previous, entries: [entry], commit: 0 };
         const bytes = encode([{ ...sample, message } as unknown as MessageEnvelope]);
@@ -47,8 +46,8 @@ describe('the codec of Raft messages', () => {
     );
   });
 
-  it('rejects a batch that is truncated anywhere', () => {
-    fc.assert(
+  it('rejects a batch that is truncated anywhere', async () => {
+    await fc.assert(
       fc.property(anyEnvelope, fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true }), (envelope, where) => {
         const bytes = encode([envelope]);
         const cut = Math.max(1, Math.floor(bytes.length * where));
@@ -58,10 +57,10 @@ describe('the codec of Raft messages', () => {
     );
   });
 
-  it('decodes mutated bytes to nothing or to valid messages, and never throws', () => {
+  it('decodes mutated bytes to nothing or to valid messages, and never throws', async () => {
     const change = fc.record({ at: fc.nat(), value: fc.nat(255) });
     let rejected = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(anyEnvelope, { minLength: 1, maxLength: 3 }),
         fc.array(change, { minLength: 1, maxLength: 8 }),
@@ -78,8 +77,8 @@ describe('the codec of Raft messages', () => {
     expect(rejected).to.be.greaterThan(100);
   });
 
-  it('decodes garbage to nothing', () => {
-    fc.assert(
+  it('decodes garbage to nothing', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 400 }), (garbage) => {
         const read = readMessages(Buffer.from(garbage));
         if (read !== undefined) expect(encode(read).length).to.equal(garbage.length);

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { InstallSnapshot } from '../../../../src/raft/core/message.js';
 import type { MemberId, Term } from '../../../../src/raft/index.js';
 import { decodeHello, encodeHello, type LinkHello } from '../../../../src/raft/network/link-frames.js';
@@ -51,26 +51,26 @@ const anyDamage = fc.record({
 });
 
 describe('the frames between directors', () => {
-  it('round-trip a hello', () => {
-    fc.assert(
+  it('round-trip a hello', async () => {
+    await fc.assert(
       fc.property(anyHello, (hello) => {
         expect(decodeHello(encodeHello(hello))).to.deep.equal(hello);
       }),
     );
   });
 
-  it('round-trip a proposal', () => {
+  it('round-trip a proposal', async () => {
     const anyProposal = fc.record({ clusterId: anyText, group: anyGroup, isUrgent: fc.boolean(), command: anyBytes });
-    fc.assert(
+    await fc.assert(
       fc.property(anyProposal, (proposal) => {
         expect(decodeProposal(encodeProposal(proposal))).to.deep.equal(proposal);
       }),
     );
   });
 
-  it('round-trip all messages of a snapshot transfer', () => {
+  it('round-trip all messages of a snapshot transfer', async () => {
     const anyBegin = fc.record({ clusterId: anyText, group: anyGroup, from: anyMember, message: anyInstall });
-    fc.assert(
+    await fc.assert(
       fc.property(anyBegin, anyChunk, fc.maxSafeNat(), fc.nat(0xffff_ffff), (begin, chunk, sizeBytes, checksum) => {
         expect(decodeTransfer(encodeBegin(begin))).to.deep.equal({ type: 'begin', ...begin });
         expect(decodeTransfer(encodeChunk(chunk))).to.deep.equal({ type: 'chunk', ...chunk });
@@ -81,7 +81,7 @@ describe('the frames between directors', () => {
     );
   });
 
-  it('that were damaged are read as something valid or as nothing, and never throw', () => {
+  it('that were damaged are read as something valid or as nothing, and never throw', async () => {
     const anyFrame = fc.oneof(
       anyHello.map(encodeHello),
       anyChunk.map(encodeChunk),
@@ -91,7 +91,7 @@ describe('the frames between directors', () => {
       anyBytes,
     );
     let nothing = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(anyFrame, anyDamage, (frame, { changes, cut }) => {
         const bytes = frame.length === 0 ? frame : damaged(frame, changes, cut);
         const hello = decodeHello(bytes);

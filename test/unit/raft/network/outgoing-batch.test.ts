@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RpcError } from '../../../../src/base/index.js';
 import type { Heartbeat, RaftMessage } from '../../../../src/raft/core/message.js';
 import type { GroupId, LogIndex, MemberId, Term } from '../../../../src/raft/index.js';
@@ -32,8 +32,8 @@ function messagesOf(frames: readonly Uint8Array[]) {
 }
 
 describe('a batch of messages for one peer', () => {
-  it('packs all of them into frames of bounded length, in order, and counts its bytes', () => {
-    fc.assert(
+  it('packs all of them into frames of bounded length, in order, and counts its bytes', async () => {
+    await fc.assert(
       fc.property(
         fc.array(anyEnvelope, { minLength: 1, maxLength: 30 }),
         fc.integer({ min: 20, max: 5_000 }),
@@ -210,38 +210,42 @@ describe('messages with log entries', () => {
       maxLength: 25,
     });
     await fc.assert(
-      fc.asyncProperty(sizes, fc.infiniteStream(fc.integer({ min: 0, max: 3 })), async (all, steps) => {
-        const queue = new PacedQueue();
-        const { data } = queue;
-        const read: Uint8Array[] = [];
-        for (const [at, [group, bytes]] of all.entries()) {
-          data.add(group as GroupId, FROM, append(at, bytes));
-          const step = steps.next().value;
-          if (step > 0) data.moveTo(queue);
-          for (let i = 1; i < step && queue.length > 0; i += 1) read.push(Buffer.from((await queue.next()).value));
-        }
-        data.moveTo(queue);
-        queue.end();
-        for await (const frame of queue) read.push(Buffer.from(frame));
-        const names = await received(
-          (async function* () {
-            yield* read;
-          })(),
-        );
-        for (const group of [1, 2, 3]) {
-          const sent = all.flatMap(([each], at) => (each === group ? [`${group}.${at}`] : []));
-          expect(names.filter((name) => name.startsWith(`${group}.`))).to.deep.equal(sent);
-        }
-      }),
+      fc.property(
+        sizes,
+        fc.iterator(fc.integer({ min: 0, max: 3 }), { minLength: Number.POSITIVE_INFINITY }),
+        async (all, steps) => {
+          const queue = new PacedQueue();
+          const { data } = queue;
+          const read: Uint8Array[] = [];
+          for (const [at, [group, bytes]] of all.entries()) {
+            data.add(group as GroupId, FROM, append(at, bytes));
+            const step = steps.next().value!;
+            if (step > 0) data.moveTo(queue);
+            for (let i = 1; i < step && queue.length > 0; i += 1) read.push(Buffer.from((await queue.next()).value));
+          }
+          data.moveTo(queue);
+          queue.end();
+          for await (const frame of queue) read.push(Buffer.from(frame));
+          const names = await received(
+            (async function* () {
+              yield* read;
+            })(),
+          );
+          for (const group of [1, 2, 3]) {
+            const sent = all.flatMap(([each], at) => (each === group ? [`${group}.${at}`] : []));
+            expect(names.filter((name) => name.startsWith(`${group}.`))).to.deep.equal(sent);
+          }
+        },
+      ),
       { numRuns: 50 },
     );
   });
 });
 
 describe('the parts of a large batch', () => {
-  it('are reassembled into the batch, whatever length was expected, and then into the next one', () => {
+  it('are reassembled into the batch, whatever length was expected, and then into the next one', async () => {
     const anyParts = fc.array(fc.uint8Array({ maxLength: 300 }), { minLength: 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         anyParts,
         anyParts,

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { nodeId, pause, type RpcError } from '../../../../src/base/index.js';
 import type { WorkerRecord, WorkerRegistration } from '../../../../src/registry/index.js';
 import { RegistryStore } from '../../../../src/registry/server/registry-store.js';
@@ -468,7 +468,7 @@ describe('the registry in the metadata', () => {
       awaited: fc.boolean(),
     });
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 40 }), fc.nat(2), fc.nat(10), async (steps, watched, behind) => {
+      fc.property(fc.array(step, { maxLength: 40 }), fc.nat(2), fc.nat(10), async (steps, watched, behind) => {
         const { clock, cluster, directors, run } = start(3);
         const pending: Promise<unknown>[] = [];
         for (const one of steps) {

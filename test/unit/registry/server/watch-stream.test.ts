@@ -260,7 +260,7 @@ describe('a watch of a registry that exceeds the message size limit', () => {
   const tags = Object.fromEntries(Array.from({ length: 64 }, (_, at) => [`t${at}`, '字'.repeat(256)]));
 
   async function readWorkers(watch: AsyncGenerator<EncodedWatchMessage>, type: 'snapshot' | 'changes'): Promise<void> {
-    for (let count = 0; count < WORKERS; ) {
+    for (let count = 0; count < WORKERS;) {
       const message = await next(watch);
       expect(message.type).to.equal(type);
       expect(Buffer.byteLength(JSON.stringify(message))).to.be.below(2 * 2 ** 20);

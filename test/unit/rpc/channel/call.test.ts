@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { LIMITS } from '../../../../src/base/index.js';
 import { CallTable, type HasDeadline } from '../../../../src/rpc/channel/call.js';
 
@@ -113,8 +113,8 @@ function byId([a]: [number, Call], [b]: [number, Call]): number {
 describe('CallTable', () => {
   const call = (name: number, deadlineMs = Number.POSITIVE_INFINITY): Call => ({ name, deadlineMs });
 
-  it('behaves as a map whose ids are not reused while a reply may still come', () => {
-    fc.assert(
+  it('behaves as a map whose ids are not reused while a reply may still come', async () => {
+    await fc.assert(
       fc.property(fc.array(steps, { maxLength: 200 }), (list) => {
         const pair = new Pair();
         for (const step of list) {

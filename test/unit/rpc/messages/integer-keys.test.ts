@@ -1,6 +1,6 @@
 import { deepStrictEqual } from 'node:assert';
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseMessage, toJsonForm } from '../../../../src/http/browser/json-form.js';
 import { toPlain } from '../../../../src/observability/json.js';
 import { copyInput } from '../../../../src/rpc/channel/capture.js';
@@ -33,10 +33,10 @@ describe('objects with integer keys', () => {
   const objects = fc.dictionary(keys, fc.oneof(fc.nat(), fc.dictionary(keys, fc.nat())));
 
   for (const [where, copy] of Object.entries(COPIES)) {
-    it(`stay small and unchanged in ${where}`, () => {
+    it(`stay small and unchanged in ${where}`, async () => {
       expect(retainedBytes(() => copy(rows))).to.be.below(BYTES_MAX);
       const values = fc.array(objects, { maxLength: 2 }).map((value) => JSON.parse(JSON.stringify(value)));
-      fc.assert(
+      await fc.assert(
         fc.property(values, (value) => assertIdentical(copy(value), value)),
         { numRuns: 30 },
       );

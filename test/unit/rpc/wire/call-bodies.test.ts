@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   LIMITS,
   REASONS,
@@ -57,8 +57,8 @@ function onlyThrows(reason: RpcReason, act: () => unknown): boolean {
 }
 
 describe('the head of a call', () => {
-  it('round-trips, between other bytes', () => {
-    fc.assert(
+  it('round-trips, between other bytes', async () => {
+    await fc.assert(
       fc.property(heads, fc.uint8Array({ maxLength: 9 }), fc.uint8Array({ maxLength: 9 }), (head, before, payload) => {
         const { flags, bytes } = headBytes(head);
         const around = Buffer.concat([before, bytes, payload]);
@@ -71,8 +71,8 @@ describe('the head of a call', () => {
     );
   });
 
-  it('that ends early is undecodable at every length', () => {
-    fc.assert(
+  it('that ends early is undecodable at every length', async () => {
+    await fc.assert(
       fc.property(heads, (head) => {
         const { flags, bytes } = headBytes(head);
         for (let end = 0; end < bytes.length; end++) {
@@ -85,8 +85,8 @@ describe('the head of a call', () => {
     );
   });
 
-  it('of any bytes throws only MESSAGE_UNDECODABLE and ends within its frame', () => {
-    fc.assert(
+  it('of any bytes throws only MESSAGE_UNDECODABLE and ends within its frame', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), fc.nat(255), fc.nat(60), (noise, flags, cut) => {
         const bytes = Buffer.from(noise);
         const end = Math.min(cut, bytes.length);
@@ -165,8 +165,8 @@ describe('the body of an ERROR frame', () => {
     return JSON.stringify({ code, reason, message, details, retryable, maybeExecuted, retryAfterMs });
   }
 
-  it('round-trips', () => {
-    fc.assert(
+  it('round-trips', async () => {
+    await fc.assert(
       fc.property(errors, fc.nat(0xffff), (error, load) => {
         const bytes = written((out) => writeErrorBody(out, load, error));
         expect(bytes.readUInt16BE(0)).to.equal(load);
@@ -177,8 +177,8 @@ describe('the body of an ERROR frame', () => {
     );
   });
 
-  it('that is damaged in any way still reads as an error', () => {
-    fc.assert(
+  it('that is damaged in any way still reads as an error', async () => {
+    await fc.assert(
       fc.property(errors, fc.nat(200), fc.nat(255), fc.nat(200), (error, at, byte, cut) => {
         const bytes = written((out) => writeErrorBody(out, 1, error));
         bytes[at % bytes.length] = byte;
@@ -244,9 +244,9 @@ describe('the hello', () => {
     });
   });
 
-  it('with any field missing or of another type is a violation or has that field’s default', () => {
+  it('with any field missing or of another type is a violation or has that field’s default', async () => {
     const other = fc.oneof(fc.jsonValue(), fc.constantFrom(undefined, -1, 1.5, '', 'x'.repeat(300), [[]], {}));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...Object.keys(hello)), other, (key, value) => {
         onlyThrows('PEER_VIOLATION', () => {
           const read = parseHello({ ...hello, [key]: value });

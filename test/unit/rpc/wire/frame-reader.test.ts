@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SendBuffer } from '../../../../src/base/index.js';
 import { abandonFrame, beginFrame, endFrame, FLAG, writeEmptyFrame } from '../../../../src/rpc/wire/frame.js';
 import { RpcFrameReader } from '../../../../src/rpc/wire/frame-reader.js';
@@ -98,20 +98,24 @@ describe('FrameReader', () => {
     expect(got).to.deep.equal(sample);
   });
 
-  it('gives any frames in any pieces, and keeps nothing of what was delivered', () => {
-    fc.assert(
-      fc.property(frames, fc.infiniteStream(fc.integer({ min: 1, max: 400 })), (sent, sizes) => {
-        const { frames: got, reader } = reading();
-        const bytes = bytesOf(sent);
-        for (let at = 0; at < bytes.length; ) {
-          const piece = Buffer.from(bytes.subarray(at, at + (sizes.next().value as number)));
-          at += piece.length;
-          expect(reader.push(piece, at === bytes.length)).to.equal(undefined);
-          // What a transport does with its buffer after the call.
-          piece.fill(0xdd);
-        }
-        expect(got).to.deep.equal(sent);
-      }),
+  it('gives any frames in any pieces, and keeps nothing of what was delivered', async () => {
+    await fc.assert(
+      fc.property(
+        frames,
+        fc.iterator(fc.integer({ min: 1, max: 400 }), { minLength: Number.POSITIVE_INFINITY }),
+        (sent, sizes) => {
+          const { frames: got, reader } = reading();
+          const bytes = bytesOf(sent);
+          for (let at = 0; at < bytes.length;) {
+            const piece = Buffer.from(bytes.subarray(at, at + (sizes.next().value as number)));
+            at += piece.length;
+            expect(reader.push(piece, at === bytes.length)).to.equal(undefined);
+            // What a transport does with its buffer after the call.
+            piece.fill(0xdd);
+          }
+          expect(got).to.deep.equal(sent);
+        },
+      ),
     );
   });
 
@@ -207,8 +211,8 @@ describe('FrameReader', () => {
     expect(keptBytes).to.equal(0);
   });
 
-  it('never throws and never gives a frame beyond its bound, whatever comes', () => {
-    fc.assert(
+  it('never throws and never gives a frame beyond its bound, whatever comes', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 64 }), { maxLength: 20 }), (pieces) => {
         const { frames: got, reader } = reading(50);
         for (const piece of pieces) if (reader.push(Buffer.from(piece), false) !== undefined) return;
@@ -220,8 +224,8 @@ describe('FrameReader', () => {
 });
 
 describe('frames in a SendBuffer', () => {
-  it('have the right length also when the block moves while the body grows', () => {
-    fc.assert(
+  it('have the right length also when the block moves while the body grows', async () => {
+    await fc.assert(
       fc.property(fc.nat(600), fc.nat(600), fc.nat(600), (before, consumed, size) => {
         const out = new SendBuffer(64);
         out.append(Buffer.alloc(before));

@@ -1,6 +1,6 @@
 import { deepStrictEqual } from 'node:assert';
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { pack } from 'msgpackr';
 import { LIMITS, RpcError } from '../../../../src/base/index.js';
 import { decodeMessage, encodeMessage, joinedMessage, MessageEncoder } from '../../../../src/rpc/wire/message.js';
@@ -69,8 +69,8 @@ describe('messages', () => {
     }
   });
 
-  it('round-trip', () => {
-    fc.assert(
+  it('round-trip', async () => {
+    await fc.assert(
       fc.property(values, (value) => {
         const bytes = encoded(value);
         expect(faultOf(bytes)).to.equal(undefined);
@@ -80,8 +80,8 @@ describe('messages', () => {
     );
   });
 
-  it('are rejected when anything is missing or follows', () => {
-    fc.assert(
+  it('are rejected when anything is missing or follows', async () => {
+    await fc.assert(
       fc.property(values, (value) => {
         const bytes = encoded(value);
         for (let cut = 0; cut < bytes.length; cut++) {
@@ -92,8 +92,8 @@ describe('messages', () => {
     );
   });
 
-  it('are read within their bounds only', () => {
-    fc.assert(
+  it('are read within their bounds only', async () => {
+    await fc.assert(
       fc.property(values, fc.nat(20), fc.nat(20), (value, before, after) => {
         const bytes = encoded(value);
         const around = Buffer.concat([Buffer.alloc(before, 0xc1), bytes, Buffer.alloc(after, 0xc1)]);
@@ -103,9 +103,9 @@ describe('messages', () => {
     );
   });
 
-  it('that pass the check decode to what an independent decoder reads, whatever the bytes', () => {
+  it('that pass the check decode to what an independent decoder reads, whatever the bytes', async () => {
     let accepted = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(mutated(values), (bytes) => {
         const fault = faultOf(bytes);
         if (fault !== undefined) {
@@ -122,8 +122,8 @@ describe('messages', () => {
     expect(accepted).to.be.above(100);
   });
 
-  it('of random bytes never throw anything but MESSAGE_UNDECODABLE', () => {
-    fc.assert(
+  it('of random bytes never throw anything but MESSAGE_UNDECODABLE', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
         try {
           decoded(Buffer.from(bytes));

@@ -61,7 +61,7 @@ describe('storage/disk: replaying a journal', () => {
         const entries = writes.map((write) => [write]);
         await log.run(writeJournal(disk.directory('journal'), clock, entries));
         if (writes.length > 0) moved += 1;
-        for (let isDone = false; !isDone; ) {
+        for (let isDone = false; !isDone;) {
           disk.crash();
           void replay(log).then(() => {
             isDone = true;

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { FlotillaError } from '../../../../src/base/index.js';
 import type { LogIndex } from '../../../../src/raft/index.js';
 import { inspectSegment } from '../../../../src/storage/wal/inspect-segment.js';
@@ -39,8 +39,8 @@ describe('storage/wal: recovery', () => {
     expect(tornTail).to.equal(undefined);
   });
 
-  it('finds what was written, over any number of segments', () => {
-    fc.assert(
+  it('finds what was written, over any number of segments', async () => {
+    await fc.assert(
       fc.property(batches, beginnings, (written, files) => {
         const log = logOn(files, 2048, written);
         const model = new ModelLog();
@@ -56,8 +56,8 @@ describe('storage/wal: recovery', () => {
     );
   });
 
-  it('finds, after a truncation anywhere in the last write, a prefix of it and everything before', () => {
-    fc.assert(
+  it('finds, after a truncation anywhere in the last write, a prefix of it and everything before', async () => {
+    await fc.assert(
       fc.property(batches, beginnings, fc.nat(), fc.integer({ min: 0, max: 255 }), (written, files, where, filler) => {
         const log = logOn(files, 64 * 1024, written);
         const model = new ModelLog();
@@ -85,8 +85,8 @@ describe('storage/wal: recovery', () => {
     );
   });
 
-  it('never silently differs after a single flipped bit', () => {
-    fc.assert(
+  it('never silently differs after a single flipped bit', async () => {
+    await fc.assert(
       fc.property(batches, beginnings, fc.nat(), fc.nat(), fc.nat(7), (written, files, which, where, bit) => {
         const log = logOn(files, 2048, written);
         const model = new ModelLog();

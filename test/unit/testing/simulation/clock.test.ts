@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 
 describe('testing: simulated clock', () => {
@@ -113,7 +113,7 @@ describe('testing: simulated clock', () => {
 
   it('fires any set of timers in the order of their times', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.integer({ min: 0, max: 50 }), { maxLength: 40 }), async (delays) => {
+      fc.property(fc.array(fc.integer({ min: 0, max: 50 }), { maxLength: 40 }), async (delays) => {
         const clock = new SimulatedClock();
         const fired: number[] = [];
         for (const [index, delayMs] of delays.entries()) clock.setTimer(delayMs, () => fired.push(index));

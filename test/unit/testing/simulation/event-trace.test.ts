@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { EventTrace } from '../../../../src/testing/index.js';
 
 function traceOf(lines: readonly string[], keptMax?: number): EventTrace {
@@ -9,9 +9,9 @@ function traceOf(lines: readonly string[], keptMax?: number): EventTrace {
 }
 
 describe('testing: event trace', () => {
-  it('has the same hash for the same lines only', () => {
+  it('has the same hash for the same lines only', async () => {
     const lines = fc.array(fc.string(), { maxLength: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(lines, lines, (a, b) => {
         const isSame = a.length === b.length && a.every((line, index) => line === b[index]);
         expect(traceOf(a).hash() === traceOf(b).hash()).to.equal(isSame);

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Prng } from '../../../../src/base/index.js';
 import {
   fixedLatency,
@@ -154,7 +154,7 @@ describe('testing: simulated network', () => {
 
   it('delivers every message exactly once when nothing is lost or duplicated', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.integer(), fc.array(fc.nat(20), { maxLength: 60 }), async (seed, gaps) => {
+      fc.property(fc.integer(), fc.array(fc.nat(20), { maxLength: 60 }), async (seed, gaps) => {
         const { clock, network, received } = between({ latency: longTailLatency(5, 1), reorderRate: 0.5 }, seed);
         for (const [index, gapMs] of gaps.entries()) {
           network.send('a', 'b', index);

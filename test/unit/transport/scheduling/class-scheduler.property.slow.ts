@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   type SchedulerOptions,
   TRAFFIC_CLASSES,
@@ -98,8 +98,8 @@ const steps = fc.array(
 const nothing = (): void => {};
 
 describe('transport/scheduling: class scheduler, properties', () => {
-  it('conserves bytes: whatever is written is handed over exactly once when the link drains', () => {
-    fc.assert(
+  it('conserves bytes: whatever is written is handed over exactly once when the link drains', async () => {
+    await fc.assert(
       fc.property(options, windowBytes, classes, steps, (chosen, window, kinds, history) => {
         const model = new Model(chosen, window, kinds);
         for (const { writes, drainedBytes, acceptPercent } of history) {
@@ -120,8 +120,8 @@ describe('transport/scheduling: class scheduler, properties', () => {
     );
   });
 
-  it('never lets data or bulk into the reserve, nor bulk above its quantum in an iteration', () => {
-    fc.assert(
+  it('never lets data or bulk into the reserve, nor bulk above its quantum in an iteration', async () => {
+    await fc.assert(
       fc.property(options, windowBytes, classes, steps, (chosen, window, kinds, history) => {
         const model = new Model(chosen, window, kinds);
         const reserveBytes = Math.min(chosen.controlReserveBytes, Math.floor(window / 4));
@@ -139,8 +139,8 @@ describe('transport/scheduling: class scheduler, properties', () => {
     );
   });
 
-  it('hands over nothing of a lower class while a higher one is ready and not blocked', () => {
-    fc.assert(
+  it('hands over nothing of a lower class while a higher one is ready and not blocked', async () => {
+    await fc.assert(
       fc.property(options, windowBytes, classes, steps, (chosen, window, kinds, history) => {
         const model = new Model(chosen, window, kinds);
         const rank = (lane: Lane): number => TRAFFIC_CLASSES.indexOf(lane.trafficClass);
@@ -156,8 +156,8 @@ describe('transport/scheduling: class scheduler, properties', () => {
     );
   });
 
-  it('keeps a control frame waiting for at most one bulk quantum, however long bulk has saturated the link', () => {
-    fc.assert(
+  it('keeps a control frame waiting for at most one bulk quantum, however long bulk has saturated the link', async () => {
+    await fc.assert(
       fc.property(
         options,
         windowBytes,
@@ -203,8 +203,8 @@ describe('transport/scheduling: class scheduler, properties', () => {
     );
   });
 
-  it('starves no stream of a class: saturated streams get equal bytes, within one quantum', () => {
-    fc.assert(
+  it('starves no stream of a class: saturated streams get equal bytes, within one quantum', async () => {
+    await fc.assert(
       fc.property(
         options,
         windowBytes,
@@ -227,8 +227,8 @@ describe('transport/scheduling: class scheduler, properties', () => {
     );
   });
 
-  it('is work-conserving when only bulk is ready: no iteration ends with usable capacity, bulk waiting and quantum left', () => {
-    fc.assert(
+  it('is work-conserving when only bulk is ready: no iteration ends with usable capacity, bulk waiting and quantum left', async () => {
+    await fc.assert(
       fc.property(options, windowBytes, fc.integer({ min: 1, max: 4 }), steps, (chosen, window, count, history) => {
         const model = new Model(chosen, window, new Array<TrafficClass>(count).fill('bulk'));
         const reserveBytes = Math.min(chosen.controlReserveBytes, Math.floor(window / 4));

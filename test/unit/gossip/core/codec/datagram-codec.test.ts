@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { nodeId } from '../../../../../src/base/index.js';
 import { GOSSIP_BOUNDS } from '../../../../../src/gossip/core/bounds.js';
 import {
@@ -27,8 +27,8 @@ function plain(value: unknown): unknown {
 }
 
 describe('the codec of gossip datagrams', () => {
-  it('round-trips datagrams, with the predicted size', () => {
-    fc.assert(
+  it('round-trips datagrams, with the predicted size', async () => {
+    await fc.assert(
       fc.property(id, messages, (from, sent) => {
         const bytes = encodeDatagram(from, sent);
         expect(plain(decodeDatagram(bytes))).to.deep.equal(plain({ sender: from, messages: sent }));
@@ -38,8 +38,8 @@ describe('the codec of gossip datagrams', () => {
     );
   });
 
-  it('returns a datagram or a one-line error for arbitrary bytes, and never throws', () => {
-    fc.assert(
+  it('returns a datagram or a one-line error for arbitrary bytes, and never throws', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         const decoded = decodeDatagram(bytes);
         if (typeof decoded !== 'string') expect(decoded.sender).to.match(/^[A-Za-z0-9]/);
@@ -48,8 +48,8 @@ describe('the codec of gossip datagrams', () => {
     );
   });
 
-  it('returns a datagram or a one-line error for mutated and truncated datagrams, and never throws', () => {
-    fc.assert(
+  it('returns a datagram or a one-line error for mutated and truncated datagrams, and never throws', async () => {
+    await fc.assert(
       fc.property(messages, fc.nat(), fc.nat(255), fc.nat(), (sent, at, byte, cut) => {
         const bytes = encodeDatagram(sender, sent);
         bytes[at % bytes.length] = byte;
@@ -108,8 +108,8 @@ describe('the codec of push-pull exchanges', () => {
   const buckets = fc.uniqueArray(fc.nat(255)).map((list) => list.sort((a, b) => a - b));
   const entries = fc.array(entry, { maxLength: 8 });
 
-  it('round-trips requests, replies and pushes', () => {
-    fc.assert(
+  it('round-trips requests, replies and pushes', async () => {
+    await fc.assert(
       fc.property(alive, digest, buckets, entries, (self, words, differing, held) => {
         const request = { self, digest: words };
         expect(plain(decodeExchangeRequest(encodeExchangeRequest(request)))).to.deep.equal(plain(request));
@@ -122,9 +122,9 @@ describe('the codec of push-pull exchanges', () => {
     );
   });
 
-  it('never throws on arbitrary or changed bytes', () => {
+  it('never throws on arbitrary or changed bytes', async () => {
     const decoders = [decodeExchangeRequest, decodeExchangeReply, decodeExchangePush];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), entries, fc.nat(), fc.nat(255), (bytes, held, at, byte) => {
         const changed = encodeExchangeReply({ sender, buckets: [1, 2], entries: held });
         changed[at % changed.length] = byte;

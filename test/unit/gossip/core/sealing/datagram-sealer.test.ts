@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { nodeId, Prng } from '../../../../../src/base/index.js';
 import {
   DatagramSealer,
@@ -49,17 +49,17 @@ describe('sealed datagrams', () => {
     expect(to.counters).to.include({ opened: 2, replayed: 1, stale: 2, unopened: 0 });
   });
 
-  it('never throw and never open once a bit is changed', () => {
+  it('never throw and never open once a bit is changed', async () => {
     const from = sealer(a, ring(keyA));
     const to = sealer(b, ring(keyA));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(), fc.nat(7), (at, bit) => {
         const sealed = from.seal(b, payload, NOW_MS);
         sealed[at % sealed.length]! ^= 1 << bit;
         expect(to.open(sealed, NOW_MS)).to.be.oneOf(['malformed', 'unopened']);
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 120 }), (bytes) => {
         expect(to.open(bytes, NOW_MS)).to.be.oneOf(['malformed', 'unopened']);
       }),
@@ -109,8 +109,8 @@ describe('the keyring', () => {
 });
 
 describe('the replay window (RFC 4303, section 3.4.3)', () => {
-  it('accepts each of the last 64 counters once, in any order', () => {
-    fc.assert(
+  it('accepts each of the last 64 counters once, in any order', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 200 }), { maxLength: 300 }), (counters) => {
         const guard = new ReplayGuard(1_000, 10);
         const seen = new Set<number>();

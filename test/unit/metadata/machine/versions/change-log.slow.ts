@@ -1,11 +1,11 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ChangeLog } from '../../../../../src/metadata/machine/versions/version-store.js';
 
 describe('metadata/machine: the log of changes', () => {
-  it('is a queue that can be read at any position, and whose copies never change', () => {
+  it('is a queue that can be read at any position, and whose copies never change', async () => {
     const steps = fc.array(fc.integer({ min: -9_000, max: 9_000 }), { maxLength: 30 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (counts) => {
         const log = new ChangeLog();
         const model: number[] = [];

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { HashIndex } from '../../../../../src/metadata/machine/versions/hash-index.js';
 
 /** All numbers with a hash, and whether there can be no others. */
@@ -10,10 +10,10 @@ function search(index: HashIndex, hash: number): { readonly found: number[]; rea
 }
 
 describe('metadata/machine: the index by hash', () => {
-  it('finds all numbers with a hash, or reports that the result may be incomplete', () => {
+  it('finds all numbers with a hash, or reports that the result may be incomplete', async () => {
     const hash = fc.oneof(fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 }), fc.integer({ min: 0, max: 40 }));
     const step = fc.record({ hash, isDelete: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 400 }), (steps) => {
         const index = new HashIndex();
         const model = new Map<number, number[]>();

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { hashOfName, KeyTable } from '../../../../../src/metadata/machine/versions/key-table.js';
 
 /** Names that are short or long, text or not, and often similar. */
@@ -10,9 +10,9 @@ const name = fc.oneof(
 );
 
 describe('metadata/machine: the table of keys', () => {
-  it('finds existing keys by name and by bytes, and adds others', () => {
+  it('finds existing keys by name and by bytes, and adds others', async () => {
     const step = fc.record({ name, isDelete: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
         const table = new KeyTable();
         const model = new Map<string, number>();

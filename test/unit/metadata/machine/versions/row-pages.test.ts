@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { cellsAt, intsAt, RowPages } from '../../../../../src/metadata/machine/versions/row-pages.js';
 
 type Step = { readonly type: 'take' | 'release' | 'write' | 'copy'; readonly pick: number; readonly count: number };
@@ -25,8 +25,8 @@ function expectMarks(rows: RowPages, marks: ReadonlyMap<number, number>): void {
 }
 
 describe('metadata/machine: rows', () => {
-  it('are not allocated twice before they are released, and copies never change', () => {
-    fc.assert(
+  it('are not allocated twice before they are released, and copies never change', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
         const rows = new RowPages();
         const marks = new Map<number, number>();

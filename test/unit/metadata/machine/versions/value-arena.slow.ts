@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Prng } from '../../../../../src/base/index.js';
 import { ValueArena } from '../../../../../src/metadata/machine/versions/value-arena.js';
 
@@ -50,8 +50,8 @@ class Rows {
 }
 
 describe('metadata/machine: values in the arena', () => {
-  it('stay unchanged until they are released, and forever in copies of the arena', () => {
-    fc.assert(
+  it('stay unchanged until they are released, and forever in copies of the arena', async () => {
+    await fc.assert(
       fc.property(fc.string({ minLength: 4 }), fc.integer({ min: 1, max: 400 }), (seed, held) => {
         const random = new Prng(seed);
         const rows = new Rows();

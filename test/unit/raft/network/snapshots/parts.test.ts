@@ -1,6 +1,6 @@
 import * as zlib from 'node:zlib';
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Prng } from '../../../../../src/base/index.js';
 import {
   type ChunkDeflate,
@@ -24,7 +24,7 @@ describe('the chunks of a snapshot', () => {
       { maxLength: 12 },
     );
     await fc.assert(
-      fc.asyncProperty(anyParts, fc.integer({ min: 1, max: 50 }), async (parts, chunkBytes) => {
+      fc.property(anyParts, fc.integer({ min: 1, max: 50 }), async (parts, chunkBytes) => {
         const chunks: Uint8Array[] = [];
         for await (const { bytes, checksum } of inChunks(each(parts), chunkBytes)) {
           expect(checksum).to.equal(zlib.crc32(bytes));
@@ -53,7 +53,7 @@ describe('the chunks of a snapshot', () => {
 
   it('come out of the packer as they went in', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.uint8Array({ maxLength: 2_000 }), fc.boolean(), async (bytes, isPlain) => {
+      fc.property(fc.uint8Array({ maxLength: 2_000 }), fc.boolean(), async (bytes, isPlain) => {
         const packer = new ChunkPacker(threadedDeflate, isPlain ? Number.POSITIVE_INFINITY : 0);
         const chunk = await packer.pack(bytes, 17);
         expect(chunk.offset).to.equal(17);

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type OutgoingMessage, SendQueue } from '../../../../../src/rpc/messages/flow/send-queue.js';
 import { SimulatedClock } from '../../../../../src/testing/index.js';
 
@@ -97,7 +97,7 @@ describe('the send queue of a connection', () => {
   it('writes each message that is not removed once, the smallest first, and equal ones in order', async () => {
     const entry = fc.record({ sizeBytes: fc.constantFrom(5 * KiB, MiB, 2 * MiB, 9 * MiB), isRemoved: fc.boolean() });
     await fc.assert(
-      fc.asyncProperty(fc.array(entry), async (entries) => {
+      fc.property(fc.array(entry), async (entries) => {
         const link = new Link();
         const all = entries.map(({ sizeBytes }) => message(sizeBytes));
         const kept = all.filter((_, at) => !entries[at]!.isRemoved);

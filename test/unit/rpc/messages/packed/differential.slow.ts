@@ -1,6 +1,6 @@
 import { runInNewContext } from 'node:vm';
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { LIMITS, RpcError } from '../../../../../src/base/index.js';
 import { captureMessage } from '../../../../../src/rpc/messages/encoding.js';
 import { DIALECT } from '../../../../../src/rpc/wire/marks.js';
@@ -116,8 +116,8 @@ function assertSameOutcome(value: unknown, bytesMax: number = LIMITS.messageByte
 }
 
 describe('a message in the packed format, compared with MessagePack,', () => {
-  it('has the same values in the same order, or the same error', () => {
-    fc.assert(
+  it('has the same values in the same order, or the same error', async () => {
+    await fc.assert(
       fc.property(anyMessages, (value) => assertSameOutcome(value)),
       { numRuns: 500 },
     );
@@ -125,12 +125,12 @@ describe('a message in the packed format, compared with MessagePack,', () => {
     for (const value of UNUSUAL) for (const message of [value, ['a', value], [value, 1n]]) assertSameOutcome(message);
   });
 
-  it('is used for almost all common values', () => {
-    const samples = fc.sample(messagesOf(commonLeaves), 200);
+  it('is used for almost all common values', async () => {
+    const samples = await fc.sample(messagesOf(commonLeaves), { numRuns: 200 });
     expect(samples.filter((value) => isPackedMessage(sent(value))).length).to.be.above(180);
   });
 
-  it('reaches a peer without the format as the same bytes', () => {
+  it('reaches a peer without the format as the same bytes', async () => {
     const check = (value: unknown): void => {
       for (const dialect of [DIALECT.PLAIN, DIALECT.COLLECTIONS, DIALECT.EXACT, DIALECT.TYPED_ARRAYS]) {
         const [actual, expected] = ([{ name: 'shop.order' }, { name: 'flotilla.node.status' }] as const).map((method) =>
@@ -139,13 +139,13 @@ describe('a message in the packed format, compared with MessagePack,', () => {
         expect(actual).to.deep.equal(expected);
       }
     };
-    fc.assert(fc.property(anyMessages, check), {
+    await fc.assert(fc.property(anyMessages, check), {
       numRuns: 300,
       examples: UNUSUAL.map((value): [unknown] => [{ value }]),
     });
   });
 
-  it('has the same size limit, to the byte', () => {
+  it('has the same size limit, to the byte', async () => {
     const check = (value: unknown): void => {
       const size = sent(value, DIALECT.TYPED_ARRAYS).length;
       for (const bytesMax of [size - 1, size, Math.ceil(1.05 * size) + 14]) assertSameOutcome(value, bytesMax);
@@ -153,7 +153,7 @@ describe('a message in the packed format, compared with MessagePack,', () => {
     // MessagePack needs a longer header for these 32 bytes, which is the largest difference.
     const worst = 'ä'.repeat(16);
     const examples: [unknown[]][] = [[Array(999).fill(worst)], [Array(999).fill({ [worst]: worst })]];
-    fc.assert(fc.property(messagesOf(commonLeaves), check), { numRuns: 200, examples });
+    await fc.assert(fc.property(messagesOf(commonLeaves), check), { numRuns: 200, examples });
   });
 
   it('has the same limit on nesting', () => {

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { FlotillaError } from '../../../../../src/base/index.js';
 import {
   type HardState,
@@ -58,11 +58,7 @@ describe('storage/disk: log store', () => {
   it('loses nothing that was acknowledged to a crash at any moment, and keeps only a prefix of the rest', async () => {
     const seeds = fc.integer({ min: 0, max: 2 ** 31 });
     await fc.assert(
-      fc.asyncProperty(
-        seeds,
-        fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 1, maxLength: 5 }),
-        crashesLoseNothing,
-      ),
+      fc.property(seeds, fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 1, maxLength: 5 }), crashesLoseNothing),
       { numRuns: 60 },
     );
   });

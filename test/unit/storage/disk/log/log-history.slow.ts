@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type HistoryCounts, LogHistory } from './log-history.js';
 
 describe('storage/disk: a log on recycled segments', () => {
@@ -7,7 +7,7 @@ describe('storage/disk: a log on recycled segments', () => {
     const counts: HistoryCounts = { lives: 0, reused: 0, refused: 0, flippedTails: 0, flippedLeftovers: 0, torn: 0 };
     const seeds = fc.integer({ min: 0, max: 2 ** 31 });
     await fc.assert(
-      fc.asyncProperty(seeds, async (seed) => new LogHistory(seed, counts).run(6)),
+      fc.property(seeds, async (seed) => new LogHistory(seed, counts).run(6)),
       { numRuns: 40 },
     );
     // The case under test did occur: a dozen times or more on average, though the count varies.

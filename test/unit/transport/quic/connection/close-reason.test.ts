@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { peerText } from '../../../../../src/transport/close-reasons.js';
 import { closeReasonOf } from '../../../../../src/transport/quic/connection/close-reason.js';
 
@@ -41,8 +41,8 @@ describe('closeReasonOf', () => {
     expect(closeReasonOf(error(false, 999), 'local', true).message).to.equal('QUIC error 999');
   });
 
-  it('makes one printable line of whatever a peer sends', () => {
-    fc.assert(
+  it('makes one printable line of whatever a peer sends', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 600 }), fc.boolean(), (bytes, isApp) => {
         const { message } = closeReasonOf({ isApp, errorCode: 1, reason: bytes }, 'peer', true);
         expect(message).to.match(/^[^\p{C}\p{Zl}\p{Zp}]+$/u);

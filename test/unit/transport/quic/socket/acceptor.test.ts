@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   ALL_PER_S,
   RETRY_TOKEN_LIFE_MS,
@@ -57,8 +57,8 @@ describe('RetryTokens', () => {
     }
   });
 
-  it('rejects arbitrary bytes without throwing', () => {
-    fc.assert(
+  it('rejects arbitrary bytes without throwing', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         expect(tokens.open(Buffer.from(bytes), '192.0.2.7', 4433, ASSIGNED, NOW)).to.equal(undefined);
       }),

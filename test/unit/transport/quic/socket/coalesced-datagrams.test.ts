@@ -66,7 +66,7 @@ describe('CoalescedDatagrams', () => {
 function lengths(joined: CoalescedDatagrams, datagrams: readonly Buffer[]): number[] {
   const message = Buffer.concat(datagrams);
   const found: number[] = [];
-  for (let start = 0; start < message.length; ) {
+  for (let start = 0; start < message.length;) {
     const end = joined.end(message, start);
     found.push(end - start);
     start = end;

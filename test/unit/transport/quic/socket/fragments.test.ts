@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Prng } from '../../../../../src/base/index.js';
 import { EndpointCounters } from '../../../../../src/transport/endpoint-counters.js';
 import { CoalescedDatagrams } from '../../../../../src/transport/quic/socket/coalesced-datagrams.js';
@@ -46,9 +46,9 @@ function receiver() {
 }
 
 describe('fragments of long packets', () => {
-  it('yield the packet once, in whatever order they arrive', () => {
+  it('yield the packet once, in whatever order they arrive', async () => {
     const datagramBytes = fc.integer({ min: 1_200, max: FRAGMENT_BYTES_MAX });
-    fc.assert(
+    await fc.assert(
       fc.property(datagramBytes, fc.nat(), fc.nat(), (bytes, any, seed) => {
         const fragmenter = new Fragmenter(ID, bytes);
         const { packet, datagrams } = cut(fragmenter, bytes + 1 + (any % (fragmenter.packet.length - bytes)));

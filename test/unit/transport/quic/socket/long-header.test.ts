@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseLongHeader } from '../../../../../src/transport/quic/socket/long-header.js';
 
 function encode(first: number, version: number, dcid: Uint8Array, scid: Uint8Array, rest: Uint8Array): Buffer {
@@ -14,8 +14,8 @@ const PACKET = Buffer.concat([Buffer.of(20), Buffer.alloc(20)]);
 const connectionId = fc.uint8Array({ maxLength: 20 });
 
 describe('parseLongHeader', () => {
-  it('reads version, ids and token of an Initial (RFC 9000, section 17.2.2)', () => {
-    fc.assert(
+  it('reads version, ids and token of an Initial (RFC 9000, section 17.2.2)', async () => {
+    await fc.assert(
       fc.property(connectionId, connectionId, fc.uint8Array({ maxLength: 63 }), (dcid, scid, token) => {
         const rest = Buffer.concat([Buffer.from([token.length]), token, PACKET]);
         const header = parseLongHeader(encode(0xc3, 1, dcid, scid, rest));
@@ -73,8 +73,8 @@ describe('parseLongHeader', () => {
     );
   });
 
-  it('never throws, and never reads beyond the datagram', () => {
-    fc.assert(
+  it('never throws, and never reads beyond the datagram', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), fc.boolean(), (bytes, isLong) => {
         const datagram = Buffer.from(bytes);
         if (isLong && datagram.length > 4) {
