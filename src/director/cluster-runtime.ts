@@ -443,15 +443,25 @@ export class ClusterRuntime {
 
   /** Stops this director if an older copy runs at its published address: two copies could vote twice in a term. */
   private async mayReplace(published: SocketAddress): Promise<boolean> {
-    const { node, runtime, startedAtMs, onFailed } = this.deps;
-    if (sameAddress(published, runtime.endpoint.address)) return true;
-    const reply = askDirector(this.channels, { id: node, address: published }, methodRef(ClusterService, 'status'), {});
-    const other = (await reply.catch(() => undefined)) as ClusterStatus | undefined;
-    // The address may lead to another cluster, or to this process.
-    if (other?.clusterId !== this.clusterId || other.uptimeMs <= runtime.clock.nowMs() - startedAtMs) return true;
+    const { node, runtime, onFailed } = this.deps;
+    const other = sameAddress(published, runtime.endpoint.address) ? undefined : await this.olderCopyAt(published);
+    if (other === undefined) return true;
     const message = `director ${node} is running at ${other.address} with a copy of this data directory; keep only that one`;
     onFailed(new FlotillaError('DATA_DIR_LOCKED', message));
     return false;
+  }
+
+  /** The address may also lead to another cluster, or to this process. */
+  private async olderCopyAt(address: SocketAddress): Promise<ClusterStatus | undefined> {
+    const { node, runtime, startedAtMs } = this.deps;
+    // A late reply makes an older copy look no older than this process.
+    for (let asked = 0; asked < COPY_ASKS_MAX; asked += 1) {
+      const reply = askDirector(this.channels, { id: node, address }, methodRef(ClusterService, 'status'), {});
+      const other = (await reply.catch(() => undefined)) as ClusterStatus | undefined;
+      if (other?.clusterId !== this.clusterId) return undefined;
+      if (other.uptimeMs > runtime.clock.nowMs() - startedAtMs) return other;
+    }
+    return undefined;
   }
 
   /** Passes the metadata commands that other directors forward to the store, which answers some without the log. */
@@ -654,5 +664,6 @@ const PING = methodRef(NodeService, 'ping');
 const BACKOFF_STEPS = 6;
 /** After this many attempts the directors have probably moved, or there is no quorum. */
 const SEARCH_AFTER = 3;
+const COPY_ASKS_MAX = 3;
 /** A director with this header on its links honours the renewals that an earlier leader has confirmed but not logged. */
 const INHERITS_LEASES = 'flotilla-inherits-leases';

@@ -2,6 +2,8 @@ import { cp } from 'node:fs/promises';
 import { setTimeout } from 'node:timers/promises';
 import { expect } from 'chai';
 import { type FlotillaError, formatAddress } from '../../../src/index.js';
+import { ChannelPool, type MethodRef } from '../../../src/rpc/index.js';
+import { around } from '../../sim/queue/mutants.js';
 import { Directors } from './directors.js';
 
 const IDS = ['d1', 'd2', 'd3'];
@@ -41,6 +43,17 @@ class World extends Directors {
   }
 }
 
+/** A late reply makes its sender look younger than it is. */
+function delayFirstStatus(delayMs: number): () => void {
+  let isFirst = true;
+  return around(ChannelPool, 'ask', async (_pool, proceed, _target: never, { name }: MethodRef) => {
+    const reply = await proceed();
+    if (name !== 'flotilla.cluster.status' || !isFirst) return reply;
+    isFirst = false;
+    return await setTimeout(delayMs, reply);
+  });
+}
+
 describe('directors that restart at new addresses', () => {
   let world: World;
   beforeEach(async () => {
@@ -74,10 +87,14 @@ describe('directors that restart at new addresses', () => {
       const copy = world.emptyDisk('d3');
       await cp(world.dataDir('d3'), copy, { recursive: true });
       await using first = await world.start('d3', { listen });
-      const error = await world.start('d3', isAdvertised ? { advertise: listen } : {}, copy).then(
-        (second) => second.failed,
-        (thrown: FlotillaError) => thrown,
-      );
+      const restore = delayFirstStatus(isAdvertised ? first.status().uptimeMs + 1_000 : 0);
+      const error = await world
+        .start('d3', isAdvertised ? { advertise: listen } : {}, copy)
+        .then(
+          (second) => second.failed,
+          (thrown: FlotillaError) => thrown,
+        )
+        .finally(restore);
       expect(error.code).to.equal('DATA_DIR_LOCKED');
       expect(error.message).to.include(listen);
       world.running.set('d3', first);
