@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { deferred, FlotillaError, formatAddress, type Logger, type NodeRole } from './base/index.js';
+import { FlotillaError, formatAddress, type Logger, type NodeRole } from './base/index.js';
 import { DevelopmentCa } from './certs/index.js';
 import { ClusterClient, type ClusterClientOptions } from './client/index.js';
 import { checkOptionTypes, type Options, type OwnOptions, optionGroups } from './config/index.js';
@@ -166,7 +166,7 @@ export class Cluster implements AsyncDisposable {
   /** Every director listens on a free port. Once all ports are known, the directors found the cluster. */
   private async startDirectors(count: number): Promise<Director[]> {
     const peers: Record<string, string> = {};
-    const known = deferred<Record<string, string>>();
+    const known = Promise.withResolvers<Record<string, string>>();
     // If every director fails before it asks for its peers, nothing else handles the rejection.
     known.promise.catch(() => undefined);
     const groups = Array.from({ length: count }, (_, index) => this.options.groups?.(index) ?? []);

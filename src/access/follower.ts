@@ -1,7 +1,6 @@
 import {
   Backoff,
   type Clock,
-  deferred,
   formatAddress,
   IdleTimer,
   type Logger,
@@ -45,7 +44,7 @@ export class AccessFollower {
   private readonly deps: AccessFollowerDependencies;
   private readonly ended = new AbortController();
   private running: Promise<void> | undefined;
-  private firstState = deferred<void>();
+  private firstState = Promise.withResolvers<void>();
   /** The last state of the former history, which applies until the present one has sent its own. */
   private former: AccessState | undefined;
   private readonly backoff: Backoff;
@@ -99,7 +98,7 @@ export class AccessFollower {
 
   /** Asks the new cluster for its state now. @internal */
   onNewHistory(): void {
-    if (this.hasState) this.firstState = deferred<void>();
+    if (this.hasState) this.firstState = Promise.withResolvers<void>();
     this.former = this.deps.control.state;
     this.restart();
   }

@@ -1,7 +1,6 @@
 import {
   adoptError,
   clusterError,
-  deferred,
   errorFields,
   FlotillaError,
   isPermanentRejection,
@@ -116,7 +115,7 @@ export class Activation {
   }
 
   load(): void {
-    const loading = deferred<unknown>();
+    const loading = Promise.withResolvers<unknown>();
     loading.promise.catch(() => undefined);
     this.loading = loading;
     this.setBusy();
@@ -134,7 +133,7 @@ export class Activation {
 
   /** Runs a call immediately, or queues it. A synchronous handler that does not save allocates no promise. */
   call(method: ActorMethod, input: unknown, context: ChainedContext): unknown {
-    if (this.isBusy) return this.enqueue({ method, input, context, answer: deferred() });
+    if (this.isBusy) return this.enqueue({ method, input, context, answer: Promise.withResolvers() });
     const handle = new ActorHandle(this, method);
     const output = this.begin(handle, method, input, context);
     if (this.saving === undefined && !isThenable(output)) {
@@ -142,7 +141,7 @@ export class Activation {
       this.state = ActorHandle.close(handle, true);
       return output;
     }
-    const answer = deferred<unknown>();
+    const answer = Promise.withResolvers<unknown>();
     void this.finish(handle, answer, output, context);
     return answer.promise;
   }

@@ -1,6 +1,5 @@
 import {
   clusterError,
-  deferred,
   FlotillaError,
   isPermanentRejection,
   messageOrCause,
@@ -57,7 +56,7 @@ export class ActorHost implements Attachment, ShardHost {
   private leavesAtMs: number | undefined;
   /** Set while a draining worker has a membership only to borrow shards. */
   private borrowing: Promise<void> | undefined;
-  private readonly settled = deferred<void>();
+  private readonly settled = Promise.withResolvers<void>();
   /** The methods that {@link onCopied} has warned about. */
   private readonly costlyMethods = new Set<string>();
   private timer: Timer | undefined;
@@ -224,7 +223,7 @@ export class ActorHost implements Attachment, ShardHost {
     const { metadata } = await this.worker.client();
     if (loan !== undefined && (await metadata.count({ prefix: `${prefix}owners/members/` }, { signal })) > 0) return;
     const lease = await metadata.lease(leaseMs, { signal, timeoutMs: leaseMs });
-    const released = deferred<void>();
+    const released = Promise.withResolvers<void>();
     let membership: ShardMembership | undefined;
     try {
       // Read under the lease, which is lost if the store begins a new history. Keys read earlier could be of the former one.

@@ -1,5 +1,5 @@
 import { AsyncResource } from 'node:async_hooks';
-import { type Clock, type deferred, displacedBy, LIMITS, RpcError } from '../base/index.js';
+import { type Clock, displacedBy, LIMITS, RpcError } from '../base/index.js';
 import { CHAIN_HEADER, type ChainedContext } from '../client/index.js';
 import {
   asRejection,
@@ -20,7 +20,7 @@ export interface MailboxCall {
   readonly method: ActorMethod;
   readonly input: unknown;
   readonly context: ChainedContext;
-  readonly answer: ReturnType<typeof deferred<unknown>>;
+  readonly answer: PromiseWithResolvers<unknown>;
   /** The async context of the call. It is started from that of the previous one. */
   readonly scope: AsyncResource;
 }

@@ -1,4 +1,4 @@
-import { deferred, isPermanentRejection, linkSignals, pause, RpcError } from '../base/index.js';
+import { isPermanentRejection, linkSignals, pause, RpcError } from '../base/index.js';
 import type { Metadata, MetadataEntry, MetadataLease, RangeResult, Transaction } from '../metadata/index.js';
 import { askWaiters } from './deadlocks.js';
 import { SHARDS } from './definition/index.js';
@@ -25,7 +25,7 @@ export class ShardMembership {
   readonly store: ActorStore;
   readonly owners = new Owners();
   /** Resolves after {@link leave}, when only lingering and borrowed shards are left. */
-  readonly handedOver = deferred<void>();
+  readonly handedOver = Promise.withResolvers<void>();
   private readonly host: ShardHost;
   private readonly metadata: Metadata;
   /** The needs that have yet to be written, by shard. */
@@ -37,7 +37,7 @@ export class ShardMembership {
   /** The shards to borrow as soon as they are free. */
   private readonly wanted = new Set<number>();
   private readonly ended = new AbortController();
-  private changed = deferred<void>();
+  private changed = Promise.withResolvers<void>();
   private seenRevision = 0;
   private writtenRevision = 0;
   /** When the streams of a draining worker are cut. */
@@ -196,7 +196,7 @@ export class ShardMembership {
   private async balance(onSettled: () => void): Promise<void> {
     const { signal } = this.ended;
     while (!signal.aborted) {
-      this.changed = deferred();
+      this.changed = Promise.withResolvers();
       const transaction = this.seenRevision < this.writtenRevision ? undefined : this.nextStep(onSettled);
       if (this.isLeaving) {
         const claimed = this.shards.filter((shard) => shard !== undefined);

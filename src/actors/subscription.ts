@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { deferred, offAbort, onAbort, RpcError, typeOf } from '../base/index.js';
+import { offAbort, onAbort, RpcError, typeOf } from '../base/index.js';
 import { CHAIN_HEADER } from '../client/index.js';
 import { type CallContext, type MessageSource, outputOf, queueTimerOf, throwIfRevoked } from '../rpc/index.js';
 import { type Activation, replyOf, type StateSubscriber } from './activation.js';
@@ -63,7 +63,7 @@ export async function* subscribe(
 
 /** Waits first for the `finally` block of a cancelled handler, which may save, but not for a handler that hangs. */
 async function releaseShard({ shard }: Activation, stream: HoldingStream, returned: Promise<unknown>): Promise<void> {
-  const late = deferred<void>();
+  const late = Promise.withResolvers<void>();
   const timer = shard.host.worker.clock.setTimer(RETURN_MS, () => late.resolve(), { unref: true });
   await Promise.race([returned, late.promise]);
   timer.cancel();
@@ -78,7 +78,7 @@ class Subscription implements StreamingActor<unknown>, StateSubscriber, HoldingS
   private readonly actor: Activation;
   private readonly context: CallContext;
   private readonly holdsShard: boolean;
-  private changed = deferred<void>();
+  private changed = Promise.withResolvers<void>();
   private error: RpcError | undefined;
   private interrupt: ((error: RpcError) => void) | undefined;
 
@@ -143,7 +143,7 @@ class Subscription implements StreamingActor<unknown>, StateSubscriber, HoldingS
 
   notify(): void {
     this.changed.resolve();
-    this.changed = deferred();
+    this.changed = Promise.withResolvers();
   }
 
   end(error: RpcError): void {

@@ -33,7 +33,6 @@ export { ByteReader, MalformedBytes } from './bytes/byte-reader.js';
 export { ByteWriter, copyBytes, uintBytes } from './bytes/byte-writer.js';
 export { CRC_FRAME_BYTES, type Crc32, combineCrc32 } from './bytes/crc32.js';
 export { SendBuffer } from './bytes/send-buffer.js';
-export { type Deferred, deferred, type Settle } from './deferred.js';
 export {
   causesOf,
   describeThrown,
@@ -151,6 +150,7 @@ export {
   type WaitLimit,
 } from './retry-policy.js';
 export { Rotation } from './rotation.js';
+export type { Settle } from './settle.js';
 export { DENSE_SLOTS_MAX, denseBytes, isSparse, makeSparse, objectOf, shallowCopy } from './sparse-objects.js';
 export { Tally } from './tally.js';
 export type { Clock, LoopDelay, LoopMeter, SchedulerTimes, Timer } from './time/clock.js';

@@ -1,7 +1,6 @@
 import { AccessControl, AccessService } from '../access/index.js';
 import type { ClusterStatus } from '../admin/index.js';
 import {
-  deferred,
   FlotillaError,
   type NodeId,
   OPTION,
@@ -69,7 +68,7 @@ export class Director implements AsyncDisposable {
   private readonly server: RpcServer;
   private readonly reporter: NodeReporter;
   private readonly status_: ClusterHandlersDependencies;
-  private readonly ended = deferred<FlotillaError>();
+  private readonly ended = Promise.withResolvers<FlotillaError>();
   private readonly ending = new AbortController();
   private readonly access: AccessControl;
   private readonly audit: AuditLog;

@@ -1,12 +1,4 @@
-import {
-  deferred,
-  formatAddress,
-  type NodeId,
-  RpcError,
-  type SocketAddress,
-  sample,
-  waitAtMost,
-} from '../base/index.js';
+import { formatAddress, type NodeId, RpcError, type SocketAddress, sample, waitAtMost } from '../base/index.js';
 import { type GossipSettings, gossipNodeOptions } from '../config/index.js';
 import { GossipNode, Keyring, type NodeAddress } from '../gossip/index.js';
 import type { NodeRuntime } from '../node/index.js';
@@ -36,7 +28,7 @@ export interface DirectorGossipDependencies {
 export class DirectorGossip {
   private readonly deps: DirectorGossipDependencies;
   private gossip: GossipNode | undefined;
-  private readonly startedOrClosed = deferred<void>();
+  private readonly startedOrClosed = Promise.withResolvers<void>();
   private isClosed = false;
 
   constructor(deps: DirectorGossipDependencies) {

@@ -1,6 +1,5 @@
 import {
   type Clock,
-  deferred,
   formatAddress,
   offAbort,
   onAbort,
@@ -49,7 +48,7 @@ export class ProbeRace {
   hasSucceeded = false;
   /** The directors that its reply has listed. */
   listed: readonly string[] = [];
-  private readonly found = deferred<SocketAddress>();
+  private readonly found = Promise.withResolvers<SocketAddress>();
   private readonly options: SearchOptions;
   private readonly first: SocketAddress;
   private readonly ended = new AbortController();
@@ -86,7 +85,7 @@ export class ProbeRace {
 
   /** Returns the result, or the first address if `signal` is aborted. The search ends when nobody waits for it. */
   async wait(signal: AbortSignal): Promise<SocketAddress> {
-    const aborted = deferred<SocketAddress>();
+    const aborted = Promise.withResolvers<SocketAddress>();
     const stop = (): void => aborted.resolve(this.first);
     onAbort(signal, stop);
     this.waiters += 1;

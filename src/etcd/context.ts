@@ -1,7 +1,6 @@
 import type { EtcdAccounts } from '../access/index.js';
 import {
   type Clock,
-  deferred,
   KeyedSemaphore,
   LIMITS,
   type Logger,
@@ -158,7 +157,7 @@ export class EtcdContext {
     const hasLeader = (): boolean => store.group.leadership.leader !== undefined;
     const extraMs = hasLeader() ? Math.min(call.givenTimeoutMs ?? 0, COMMIT_MS_MAX) - call.timeoutMs : 0;
     const caller = extraMs > 0 ? new AbortController() : undefined;
-    const { promise, resolve, reject } = deferred<Uint8Array>();
+    const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>();
     const options = { timeoutMs: timeoutMs + Math.max(0, extraMs), caller };
     store.submitAdmitted(admitted, this.readerOf(call), options, { resolve, reject });
     if (caller === undefined) return await promise;

@@ -1,7 +1,6 @@
 import {
   type Clock,
   DeadlineTimer,
-  deferred,
   FlotillaError,
   formatAddress,
   LIVENESS_TIMER,
@@ -60,7 +59,7 @@ export class GossipNode {
   private readonly hub: EventHub<MembershipEvent>;
   private readonly timer: DeadlineTimer;
   private readonly joinWaiters = new Set<() => void>();
-  private readonly leftOrClosed = deferred<void>();
+  private readonly leftOrClosed = Promise.withResolvers<void>();
   private hasLeft = false;
   private isClosed = false;
 

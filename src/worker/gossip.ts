@@ -1,6 +1,5 @@
 import {
   Backoff,
-  deferred,
   type FlotillaError,
   formatAddress,
   isWildcard,
@@ -46,7 +45,7 @@ export class WorkerGossip {
   private readonly deps: WorkerGossipDependencies;
   private readonly ended = new AbortController();
   private gossip: GossipNode | undefined;
-  private readonly startedOrClosed = deferred<void>();
+  private readonly startedOrClosed = Promise.withResolvers<void>();
   /** Interrupts the backoff between attempts to join. */
   private backingOff = new AbortController();
   private running: Promise<void> | undefined;

@@ -1,6 +1,5 @@
 /** Entry point of a real director, worker or client of the fleet suite. Its role depends on the first request. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { deferred } from '../../../src/base/index.js';
 import { Director, type TlsOptions, Worker, type WorkerOptions } from '../../../src/index.js';
 import type { NodeRuntime } from '../../../src/node/index.js';
 import { systemClock } from '../../../src/system/index.js';
@@ -21,7 +20,7 @@ interface WorkerRequest extends ClusterAccess {
 }
 
 const listen = '127.0.0.1:0';
-const allPeers = deferred<Record<string, string>>();
+const allPeers = Promise.withResolvers<Record<string, string>>();
 let startingDirector: Promise<Director>;
 let directorCounts: () => DirectorCounts;
 const workers = new Map<string, Worker>();
@@ -31,7 +30,7 @@ let calls: SequentialCalls;
 serveRequests({
   /** Resolves to the address of a director, which then waits for `bootstrap`. */
   listen: (options: { readonly id: string; readonly tls: TlsOptions }) => {
-    const address = deferred<string>();
+    const address = Promise.withResolvers<string>();
     const peers = (own: string): Promise<Record<string, string>> => {
       address.resolve(own);
       return allPeers.promise;

@@ -1,5 +1,4 @@
 import { join } from 'node:path';
-import { deferred } from '../../../src/base/index.js';
 import { Director, type UserGroup } from '../../../src/index.js';
 import { BenchCertificates } from '../../harness/certificates.js';
 import { benchTransport } from './transport.js';
@@ -15,7 +14,7 @@ export async function startDirectors(
 ): Promise<readonly Director[]> {
   const certificates = new BenchCertificates();
   const peers: Record<string, string> = {};
-  const known = deferred<Record<string, string>>();
+  const known = Promise.withResolvers<Record<string, string>>();
   const withOthers = (id: string) => (own: string) => {
     peers[id] = own;
     if (Object.keys(peers).length === IDS.length) known.resolve(peers);

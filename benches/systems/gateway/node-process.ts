@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer, get, type RequestListener, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { createParser } from 'eventsource-parser';
-import { deferred, forEachConcurrently } from '../../../src/base/index.js';
+import { forEachConcurrently } from '../../../src/base/index.js';
 import { createGateway, SERVER_OPTIONS, toNodeListener } from '../../../src/http/index.js';
 import {
   ClusterClient,
@@ -26,12 +26,12 @@ const Feed = defineService('feed', {
 
 function implementFeed() {
   let latest = 1;
-  let changed = deferred<void>();
+  let changed = Promise.withResolvers<void>();
   return implement(Feed, {
     publish() {
       latest += 1;
       changed.resolve();
-      changed = deferred();
+      changed = Promise.withResolvers();
     },
     async *follow(after) {
       for (let next = after + 1; ; next++) {
@@ -108,7 +108,7 @@ serveRequests({
   },
   /** Publishes with a call that is large enough to need a stream, and resolves when all subscribers have the event. */
   publish: async (url: string) => {
-    const { promise, resolve } = deferred<void>();
+    const { promise, resolve } = Promise.withResolvers<void>();
     let missing = subscribers;
     onEvent = () => --missing === 0 && resolve();
     const body = JSON.stringify('x'.repeat(100_000));

@@ -1,4 +1,3 @@
-import { deferred } from '../deferred.js';
 import { type AbortSource, offAbort, onAbort } from '../linked-signals.js';
 import type { Clock } from './clock.js';
 
@@ -29,7 +28,7 @@ export async function waitAtMost(
   work: Promise<unknown> | undefined,
   signal?: AbortSource,
 ): Promise<boolean> {
-  const { promise, resolve, reject } = deferred<boolean>();
+  const { promise, resolve, reject } = Promise.withResolvers<boolean>();
   const giveUp = (): void => resolve(false);
   const timer = clock.setTimer(timeoutMs, giveUp, { unref: true });
   if (signal?.aborted === true) giveUp();

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
-import { deferred, messageOf } from '../../base/index.js';
+import { messageOf } from '../../base/index.js';
 import { killTree } from '../../worker/index.js';
 import { CommandFailure } from '../failure.js';
 import { print, printError } from '../output/print.js';
@@ -27,7 +27,7 @@ export class LocalCluster {
   /** Includes those that are starting or draining during a reload. */
   private readonly workers = new Set<ManagedProcess>();
   private serving: readonly ManagedProcess[] = [];
-  private readonly started = deferred<readonly Ready[]>();
+  private readonly started = Promise.withResolvers<readonly Ready[]>();
   /** The number of the latest reload. Earlier ones that are still starting give way to it. */
   private generation = 0;
   /** The number of the latest reload that has ended; 0 for the start. */

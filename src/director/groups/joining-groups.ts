@@ -1,7 +1,6 @@
 import type { WaitingGroup } from '../../admin/index.js';
 import {
   Backoff,
-  deferred,
   FlotillaError,
   Listeners,
   type NodeId,
@@ -254,7 +253,7 @@ export class JoiningGroups {
    */
   private async unlessEnded<T>(work: Promise<T>): Promise<T> {
     const { signal } = this.ended;
-    const { promise, reject } = deferred<T>();
+    const { promise, reject } = Promise.withResolvers<T>();
     const end = (): void => reject(RpcError.of('CLOSED', 'the director was closed'));
     if (signal.aborted) end();
     signal.addEventListener('abort', end, { once: true });
@@ -302,7 +301,7 @@ export class JoiningGroups {
   /** Waits until the group has been bootstrapped, but at most for `timeoutMs`. */
   private async untilBootstrapped(group: number, timeoutMs: number): Promise<void> {
     const { records, clock } = this.deps;
-    const bootstrapped = deferred<void>();
+    const bootstrapped = Promise.withResolvers<void>();
     const check = (): void => {
       if (records.bootstrapRecord(group) !== undefined) bootstrapped.resolve();
     };
@@ -313,7 +312,7 @@ export class JoiningGroups {
   }
 
   private nextChange(): Promise<void> {
-    const { promise, resolve } = deferred<void>();
+    const { promise, resolve } = Promise.withResolvers<void>();
     const stopListening = this.listeners.add(() => {
       stopListening();
       resolve();

@@ -1,13 +1,4 @@
-import {
-  type Clock,
-  deferred,
-  LIMITS,
-  messageOf,
-  pause,
-  RpcError,
-  unsupportedFormat,
-  WorkSlices,
-} from '../../base/index.js';
+import { type Clock, LIMITS, messageOf, pause, RpcError, unsupportedFormat, WorkSlices } from '../../base/index.js';
 import {
   type Comparison,
   decodeReply,
@@ -216,7 +207,7 @@ class Batch {
   readonly values = new Map<string, Uint8Array | undefined>();
   /** The keys that must share a transaction, by the first of them. */
   readonly groups = new Map<string, string[]>();
-  readonly done = deferred<void>();
+  readonly done = Promise.withResolvers<void>();
 
   constructor() {
     this.done.promise.catch(() => undefined);

@@ -1,4 +1,4 @@
-import { type Clock, deferred, KeyedSemaphore, pause, RpcError, waitAtMost } from '../../base/index.js';
+import { type Clock, KeyedSemaphore, pause, RpcError, waitAtMost } from '../../base/index.js';
 import type { CallPeer } from '../../rpc/index.js';
 import {
   type AskedWith,
@@ -82,7 +82,7 @@ export class Queries {
     if (!jobs.some(hasNews)) {
       const entries = jobs.map((job) => this.table.find(job) as JobEntry);
       const followed = new Set(entries.filter((_, at) => jobs[at]?.seen !== undefined));
-      const { promise, resolve } = deferred<void>();
+      const { promise, resolve } = Promise.withResolvers<void>();
       const stop = this.table.listen(entries, (entry) => (hasEnded(entry.state) || followed.has(entry)) && resolve());
       await waitAtMost(this.clock, HOLD_MS, promise, signal);
       stop();

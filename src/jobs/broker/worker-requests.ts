@@ -1,4 +1,4 @@
-import { deferred, waitAtMost } from '../../base/index.js';
+import { waitAtMost } from '../../base/index.js';
 import type { CallPeer } from '../../rpc/index.js';
 import { withReads } from '../protocol/caller-reads.js';
 import {
@@ -141,7 +141,7 @@ export class WorkerRequests {
 
   /** Waits until there is something to tell the worker, but at most {@link HOLD_MS}. */
   private async hold(link: WorkerLink): Promise<void> {
-    const { promise, resolve } = deferred<void>();
+    const { promise, resolve } = Promise.withResolvers<void>();
     link.answer = resolve;
     await waitAtMost(this.deps.clock, HOLD_MS, promise);
     if (link.answer === resolve) link.answer = undefined;

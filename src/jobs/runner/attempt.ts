@@ -1,6 +1,5 @@
 import {
   type Clock,
-  deferred,
   LIMITS,
   type Logger,
   loggedFailureOf,
@@ -66,7 +65,7 @@ export class Attempt {
   isEnding = false;
   hasEnded = false;
   private readonly deps: RunnerDependencies;
-  private readonly report = deferred<FinalReport>();
+  private readonly report = Promise.withResolvers<FinalReport>();
   private readonly waitsForSlot: boolean;
   private peer: JobPeer | undefined;
   private reads: CallerReads;

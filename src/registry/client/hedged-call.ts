@@ -1,6 +1,5 @@
 import {
   type Clock,
-  deferred,
   offAbort,
   onAbort,
   processHealth,
@@ -58,7 +57,7 @@ interface Attempt {
 export class HedgedCall {
   private readonly deps: HedgedCallDependencies;
   private readonly request: HedgedRequest;
-  private readonly outcome = deferred<DirectorAnswer>();
+  private readonly outcome = Promise.withResolvers<DirectorAnswer>();
   private readonly ended = new AbortController();
   private readonly unasked: SocketAddress[];
   private readonly inFlight = new Set<Attempt>();

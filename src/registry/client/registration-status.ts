@@ -1,4 +1,4 @@
-import { type Clock, deferred, type Logger, RpcError, waitAtMost } from '../../base/index.js';
+import { type Clock, type Logger, RpcError, waitAtMost } from '../../base/index.js';
 
 export interface RegistrationCounters {
   registrations: number;
@@ -14,7 +14,7 @@ export class RegistrationStatus {
   lastError: RpcError | undefined;
   private readonly clock: Clock;
   private readonly logger: Logger;
-  private readonly started = deferred<void>();
+  private readonly started = Promise.withResolvers<void>();
   /** Since when the worker has not been registered; `Infinity` after a warning. */
   private missingSinceMs: number;
 

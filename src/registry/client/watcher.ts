@@ -1,7 +1,6 @@
 import {
   Backoff,
   type Clock,
-  deferred,
   IdleTimer,
   isPermanentRejection,
   LIMITS,
@@ -48,7 +47,7 @@ export class RegistryWatcher {
   readonly directors: Directors;
   private readonly deps: RegistryWatcherDependencies;
   private readonly ended = new AbortController();
-  private readonly synced = deferred<void>();
+  private readonly synced = Promise.withResolvers<void>();
   private running: Promise<void> | undefined;
   private readonly backoff: Backoff;
   private connected = false;
@@ -98,7 +97,7 @@ export class RegistryWatcher {
    */
   async firstSnapshot(timeoutMs: number): Promise<void> {
     const { clock } = this.deps;
-    const timeout = deferred<void>();
+    const timeout = Promise.withResolvers<void>();
     const timer = clock.setTimer(timeoutMs, () => {
       const names = String(this.directors);
       const cause = this.error === undefined ? '' : `: ${this.error.message}`;

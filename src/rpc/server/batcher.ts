@@ -1,6 +1,4 @@
 import {
-  type Deferred,
-  deferred,
   isError,
   LatencyHistogram,
   linkSignals,
@@ -82,7 +80,15 @@ export class Batcher extends MethodCapacity {
     const job = jobCallOf(context);
     if (job !== undefined) job.sharesOutcome = true;
     job?.onQueued();
-    const member: Member = { input, context, job, arrivedMs, latestMs, result: deferred(), onAbort: undefined };
+    const member: Member = {
+      input,
+      context,
+      job,
+      arrivedMs,
+      latestMs,
+      result: Promise.withResolvers(),
+      onAbort: undefined,
+    };
     signal.addEventListener('abort', () => {
       if (this.ready.delete(member)) member.result.reject(signal.reason);
       else this.rootContext.run(() => member.onAbort?.());
@@ -240,7 +246,7 @@ interface Member {
   readonly arrivedMs: number;
   /** A call spends at most half of its remaining time waiting for others. */
   readonly latestMs: number;
-  readonly result: Deferred<unknown>;
+  readonly result: PromiseWithResolvers<unknown>;
   onAbort: (() => void) | undefined;
 }
 

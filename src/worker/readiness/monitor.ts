@@ -1,12 +1,4 @@
-import {
-  type Clock,
-  deferred,
-  describeThrown,
-  formatDuration,
-  type Logger,
-  pause,
-  waitAtMost,
-} from '../../base/index.js';
+import { type Clock, describeThrown, formatDuration, type Logger, pause, waitAtMost } from '../../base/index.js';
 import type { Implementation } from '../../rpc/index.js';
 import type { UnreadyCauses } from './causes.js';
 import { type HealthCheck, isReadiness, type ReadinessSource } from './readiness.js';
@@ -47,7 +39,7 @@ export class ReadinessMonitor {
     this.onClose.add(source.onDeclared(onDeclared));
     onDeclared();
     if (healthCheck === undefined) return;
-    const first = deferred<void>();
+    const first = Promise.withResolvers<void>();
     const report = this.reporter(name, healthCheck);
     report({ reason: 'the first health check has not ended' });
     void this.checkRepeatedly(healthCheck, (failure) => {

@@ -1,4 +1,4 @@
-import { deferred, describeThrown, operationError, type Path, RpcError } from '../../base/index.js';
+import { describeThrown, operationError, type Path, RpcError } from '../../base/index.js';
 import type { CallMessage, CallStart, Link } from './messages.js';
 import { isPlainValue, type OtherThread, type ProxyOperation, type Reference, References } from './references.js';
 import { activeTrace, withinTrace } from './trace.js';
@@ -141,7 +141,7 @@ export class CallChannel implements OtherThread {
   }
 
   expect(id: number): Promise<unknown> {
-    const result = deferred<unknown>();
+    const result = Promise.withResolvers<unknown>();
     // Nobody awaits the result of a callback, and the end of a call must not become an unhandled rejection.
     result.promise.catch(() => undefined);
     if (this.isClosed) result.reject(this.closedError());

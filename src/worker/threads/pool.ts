@@ -1,7 +1,6 @@
 import { basename } from 'node:path';
 import {
   type Clock,
-  deferred,
   errorFields,
   FlotillaError,
   formatDuration,
@@ -190,7 +189,7 @@ export class Pool implements RunnerHost, CallPool {
 
   private async waitForStopped(): Promise<void> {
     const { module, kind } = this.settings;
-    const overdue = deferred<void>();
+    const overdue = Promise.withResolvers<void>();
     // Unlike `waitAtMost`, this timer keeps the process alive, which a stopped thread may not do.
     const timer = this.clock.setTimer(STOPPED_TIMEOUT_MS[kind], () => overdue.resolve());
     await Promise.race([overdue.promise, Promise.all([...this.exiting].map(({ exited }) => exited.promise))]);

@@ -1,14 +1,5 @@
 import { AsyncResource } from 'node:async_hooks';
-import {
-  type Clock,
-  type Deferred,
-  deferred,
-  isError,
-  type Logger,
-  messageOrCause,
-  setLivenessTimer,
-  type Timer,
-} from '../../base/index.js';
+import { type Clock, isError, type Logger, messageOrCause, setLivenessTimer, type Timer } from '../../base/index.js';
 import {
   type AnyMethod,
   asRejection,
@@ -64,8 +55,8 @@ interface Loan {
 /** The worker's side of a call whose handler runs in a pool. */
 export class PooledCall implements RunningCall, TimedCall {
   /** The handler's output, or its stream of outputs. */
-  readonly output = deferred<unknown>();
-  readonly streamEnded: Deferred<void> | undefined;
+  readonly output = Promise.withResolvers<unknown>();
+  readonly streamEnded: PromiseWithResolvers<void> | undefined;
   readonly startedAtMs: number;
   readonly deadlineMs: number;
   /** Set when the pool accepts the call. */
@@ -108,7 +99,7 @@ export class PooledCall implements RunningCall, TimedCall {
     }
     this.queueTimers = this.calls().flatMap((call) => queueTimerOf(call) ?? []);
     for (const timer of this.queueTimers) timer.enter("the worker's pool");
-    this.streamEnded = definition.kind !== 'unary' && this.jobs.length === 0 ? deferred() : undefined;
+    this.streamEnded = definition.kind !== 'unary' && this.jobs.length === 0 ? Promise.withResolvers() : undefined;
     pool.submit(this);
   }
 

@@ -1,4 +1,4 @@
-import { type Deferred, deferred, type Timer, waitAtMost } from '../../base/index.js';
+import { type Timer, waitAtMost } from '../../base/index.js';
 import { logCause } from '../readiness/monitor.js';
 import { type Death, deathByError } from './death.js';
 import type { CallMessage, FromRunner, Implemented } from './messages.js';
@@ -22,7 +22,7 @@ export interface RunningCall {
   /** Whether it is a job that waits for its children, one of which may share its runner. */
   readonly isParent: boolean;
   /** Set for a stream that is not a job. Resolves when its handler has ended. */
-  readonly streamEnded?: Deferred<void> | undefined;
+  readonly streamEnded?: PromiseWithResolvers<void> | undefined;
   receive(message: CallMessage): void;
   onRunnerLost(death: Death, mayHaveBegun: boolean): void;
 }
@@ -33,8 +33,8 @@ export class Runner {
   /** More than one only with nested calls. */
   readonly calls = new Map<number, RunningCall>();
   /** Rejects if the runner is lost before it has loaded the module. */
-  readonly loaded = deferred<Implemented>();
-  readonly exited = deferred<void>();
+  readonly loaded = Promise.withResolvers<Implemented>();
+  readonly exited = Promise.withResolvers<void>();
   state: 'loading' | 'ready' | 'closing' | 'lost' = 'loading';
   private readonly host: RunnerHost;
   private readonly reported = new Set<number>();

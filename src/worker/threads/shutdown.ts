@@ -1,4 +1,4 @@
-import { type Clock, deferred, errorFields, type Logger, setLivenessTimer, type Timer } from '../../base/index.js';
+import { type Clock, errorFields, type Logger, setLivenessTimer, type Timer } from '../../base/index.js';
 import type { Death } from './death.js';
 import type { PoolSettings } from './in-threads.js';
 import type { ShutdownStep } from './messages.js';
@@ -16,7 +16,7 @@ export interface ShutdownHost {
  */
 export class Shutdown {
   /** Resolves when the runner has exited, or is overdue and must be killed. */
-  readonly ended = deferred<void>();
+  readonly ended = Promise.withResolvers<void>();
   private readonly host: ShutdownHost;
   private readonly exit: () => void;
   private step: ShutdownStep | 'requested' | 'ended' = 'requested';

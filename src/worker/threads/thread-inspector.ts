@@ -1,6 +1,5 @@
 import type { Debugger } from 'node:inspector';
 import type { Worker } from 'node:worker_threads';
-import { deferred } from '../../base/index.js';
 import { nextIteration, sleep } from '../../system/index.js';
 import { ThreadSessions } from './thread-sessions.js';
 
@@ -13,11 +12,11 @@ export class ThreadInspector {
   private readonly sessionId: string;
   private readonly onReply = new Map<number, (reply: Reply) => void>();
   private isDebugging = false;
-  private paused = deferred<readonly CallFrame[]>();
+  private paused = Promise.withResolvers<readonly CallFrame[]>();
 
   /** Runs `use` with a session. Resolves with false if the thread exits first, or the runtime provides no inspector. */
   static async with(thread: Worker, use: (inspector: ThreadInspector) => Promise<boolean>): Promise<boolean> {
-    const exited = deferred<boolean>();
+    const exited = Promise.withResolvers<boolean>();
     const search = new AbortController();
     const onExit = (): void => {
       search.abort();
@@ -84,7 +83,7 @@ export class ThreadInspector {
 
   /** Resumes the thread for one step, and resolves when it is paused again. */
   async step(kind: 'stepInto' | 'stepOut'): Promise<void> {
-    this.paused = deferred();
+    this.paused = Promise.withResolvers();
     await this.request(`Debugger.${kind}`);
     // A step can be endless.
     const timeout = sleep(STEP_TIMEOUT_MS, { ref: false }).then(() => 'timeout');

@@ -1,12 +1,11 @@
 import { expect } from 'chai';
 import { defineActor, implementActor } from '../../../src/actors/index.js';
-import { deferred } from '../../../src/base/index.js';
 import { Cluster, silentLogger, unary } from '../../../src/index.js';
 
 describe('the backlog of an actor', () => {
   it('yields to the event loop', async () => {
     const Busy = defineActor('busy', { work: unary<void, number>(), open: unary<void, void>() });
-    const queued = deferred<void>();
+    const queued = Promise.withResolvers<void>();
     let iterations = 0;
     const busy = implementActor(Busy, {
       state: () => 0,

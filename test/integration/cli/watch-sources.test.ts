@@ -1,6 +1,5 @@
 import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { deferred } from '../../../src/base/index.js';
 import { SourceWatcher } from '../../../src/cli/supervise/watch-sources.js';
 import { temporaryDirectory } from '../../support/certs.js';
 
@@ -35,7 +34,7 @@ describe('the watcher of source files', () => {
       write('package.json', '{}');
       write('dist/app.js', '1');
       write('.next/app.js', '2');
-      const reloaded = deferred<void>();
+      const reloaded = Promise.withResolvers<void>();
       watcher = new SourceWatcher([at('dist/app.js')]);
       await watcher.start({ isLoading: false, reload: reloaded.resolve });
       change();

@@ -1,6 +1,5 @@
 import { expect } from 'chai';
 import { implementActor } from '../../../src/actors/index.js';
-import { deferred } from '../../../src/base/index.js';
 import { Cluster, implement, inThreads, silentLogger } from '../../../src/index.js';
 import { grantToWorkers } from '../../../src/worker/index.js';
 import { Album, Gate, Pooled, Store } from './drain-handlers.js';
@@ -9,7 +8,7 @@ import { until } from './support.js';
 describe('a pooled handler on the last worker', () => {
   for (const protocol of ['quic', 'tcp'] as const) {
     it(`reaches actors, services and its own pool during a drain over ${protocol}`, async () => {
-      const [reached, opened] = [deferred<void>(), deferred<void>()];
+      const [reached, opened] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
       const services = [
         inThreads(Pooled, new URL('./drain-handlers.js', import.meta.url), { threads: 1 }),
         implement(Store, { digest: () => 'digest' }),

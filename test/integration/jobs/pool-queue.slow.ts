@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import { deferred } from '../../../src/base/index.js';
 import { Cluster, type ServerInterceptor, silentLogger } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
 import { inThreads } from '../../../src/worker/index.js';
@@ -14,7 +13,7 @@ describe('a job that is not idempotent, in a pool', () => {
   afterEach(() => cluster.close());
 
   it('runs elsewhere after a drain has timed out, but only if it was still waiting for a thread', async () => {
-    let arrival = deferred<void>();
+    let arrival = Promise.withResolvers<void>();
     const announce: ServerInterceptor = (next) => (input, context) => {
       arrival.resolve();
       return next(input, context);
@@ -23,7 +22,7 @@ describe('a job that is not idempotent, in a pool', () => {
     const till = jobs(await cluster.client()).service(Till);
     const running = await till.hang();
     await arrival.promise;
-    arrival = deferred();
+    arrival = Promise.withResolvers();
     const waiting = await till.charge();
     await arrival.promise;
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import * as v from 'valibot';
-import { type Deferred, deferred, RpcError } from '../../../src/base/index.js';
+import { RpcError } from '../../../src/base/index.js';
 import { clientStream, defineService, implement, serverStream, serviceClient, unary } from '../../../src/rpc/index.js';
 import { busyError } from '../../support/nested-failures.js';
 import { collect, failureOf, MemoryWorld } from './world.js';
@@ -20,12 +20,12 @@ function throwBusy(): never {
 describe('an error after a handler has started', () => {
   let world: MemoryWorld;
   let runs = 0;
-  let uploading: Deferred<void>;
+  let uploading: PromiseWithResolvers<void>;
 
   beforeEach(() => {
     world = new MemoryWorld();
     runs = 0;
-    uploading = deferred();
+    uploading = Promise.withResolvers();
     const own = serviceClient(Steps, world.channel());
     const steps = implement(Steps, {
       busy: throwBusy,

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { deferred, type RpcError } from '../../../src/base/index.js';
+import type { RpcError } from '../../../src/base/index.js';
 import { bidiStream, defineService, encodeMessage, implement, serviceClient, unary } from '../../../src/rpc/index.js';
 import { compressMessage } from '../../../src/rpc/messages/payload.js';
 import type { Connection } from '../../../src/transport/index.js';
@@ -114,7 +114,7 @@ onBothTransports('compression', (world) => {
   });
 
   it('of a large reply runs in the background while the server answers other calls', async () => {
-    const packing = deferred<Buffer | undefined>();
+    const packing = Promise.withResolvers<Buffer | undefined>();
     const compressor = { accepts: (bytes: number) => bytes > 1_000, compress: () => packing.promise };
     const echo = (input: string): string => (input === 'long' ? text : input);
     world().serve(implement(Texts, { echo, chat: notCalled, plainChat: notCalled }), {

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { deferred, Quota, type RpcError } from '../../../src/base/index.js';
+import { Quota, type RpcError } from '../../../src/base/index.js';
 import { clientStream, defineService, implement, serviceClient, unary } from '../../../src/rpc/index.js';
 import { onBothTransports } from './world.js';
 
@@ -10,11 +10,11 @@ const Files = defineService('files', {
 
 onBothTransports('the memory for messages of in-flight calls', (world) => {
   let memory: Quota;
-  let stored: ReturnType<typeof deferred<void>>;
+  let stored: PromiseWithResolvers<void>;
 
   beforeEach(() => {
     memory = new Quota(4_000_000);
-    stored = deferred();
+    stored = Promise.withResolvers();
     const files = implement(Files, {
       store: async (file) => {
         await stored.promise;

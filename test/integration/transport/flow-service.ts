@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { deferred, RpcError } from '../../../src/base/index.js';
+import { RpcError } from '../../../src/base/index.js';
 import {
   bidiStream,
   clientStream,
@@ -44,7 +44,7 @@ export const Media = defineService('media', {
 });
 
 export function mediaService() {
-  const gate = deferred<void>();
+  const gate = Promise.withResolvers<void>();
   const state = { produced: 0, ended: 0, paused: 0, proceed: () => gate.resolve() };
   const service = implement(Media, {
     async *echo(input, { headers }) {

@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import { deferred } from '../../../src/base/index.js';
 import { createGateway } from '../../../src/http/index.js';
 import { Cluster, inProcesses, inThreads, type Logger, readiness, silentLogger } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
@@ -11,7 +10,7 @@ const HANDLERS = new URL('./cause-handlers.js', import.meta.url);
 
 /** Resolves `logged` with the first field `cause` of a warning or error. */
 function causeLogger(): { logger: Logger; logged: Promise<unknown> } {
-  const { promise, resolve } = deferred<unknown>();
+  const { promise, resolve } = Promise.withResolvers<unknown>();
   const note = (fields: object): void => {
     if ('cause' in fields) resolve(fields.cause);
   };

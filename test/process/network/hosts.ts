@@ -1,6 +1,5 @@
 import type { ChildProcess } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { deferred } from '../../../src/base/index.js';
 import type { Namespaces } from '../../support/namespaces.js';
 import type { AgentMessage, Commands } from './host-agent.js';
 
@@ -11,7 +10,7 @@ export type Form = 'any4' | 'any6' | 'loop4' | 'loop6' | 'ip4' | 'ip6' | 'name' 
 export class Host {
   readonly number: number;
   private readonly agent: ChildProcess;
-  private readonly pending = new Map<number, ReturnType<typeof deferred<unknown>>>();
+  private readonly pending = new Map<number, PromiseWithResolvers<unknown>>();
   private readonly nodes = new Map<string, HostedNode>();
   private requests = 0;
 
@@ -49,7 +48,7 @@ export class Host {
   node(): HostedNode {
     const key = String(this.nodes.size);
     const node = new HostedNode((name, args) => {
-      const request = deferred<unknown>();
+      const request = Promise.withResolvers<unknown>();
       this.pending.set(++this.requests, request);
       this.agent.send({ id: this.requests, name, args: [key, ...args] });
       return request.promise;
@@ -65,7 +64,7 @@ export class HostedNode {
   /** The warnings that name an address option. */
   readonly warnings: string[] = [];
   private isClient = false;
-  private readonly firstWarning = deferred<void>();
+  private readonly firstWarning = Promise.withResolvers<void>();
   private readonly request: (name: string, args: readonly unknown[]) => Promise<unknown>;
 
   constructor(request: HostedNode['request']) {

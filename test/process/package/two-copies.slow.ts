@@ -6,7 +6,6 @@ import { promisify } from 'node:util';
 import { trace } from '@opentelemetry/api';
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-node';
 import { expect } from 'chai';
-import { deferred } from '../../../src/base/index.js';
 import * as browser from '../../../src/entries/browser.js';
 import * as first from '../../../src/index.js';
 import { tracing } from '../../../src/tracing/index.js';
@@ -123,7 +122,7 @@ describe('two copies of the package in one process', () => {
     const { schedule } = await fromSecond<typeof import('../../../src/schedule/index.js')>('schedule/index.js');
     const Echo = actors.defineActor('echo', { echo: second.unary<number, number>() });
     const echo = actors.implementActor(Echo, { state: () => 0, handlers: { echo: (_, n) => n }, actorsMax: 1 });
-    const ran = deferred<void>();
+    const ran = Promise.withResolvers<void>();
     const client = await serve({ services: [echo, schedule('job', { every: '1s' }, () => ran.resolve())] });
     expect(await Echo.at(client, 'a').echo(1)).to.equal(1);
     const error = await failureOf(Echo.at(client, 'b').echo(2, { timeoutMs: 5_000 }));

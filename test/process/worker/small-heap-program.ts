@@ -1,6 +1,5 @@
 /** A worker that keeps its inputs until `proceed` is called. Its parent sends it its options. */
 import { once } from 'node:events';
-import { deferred } from '../../../src/base/index.js';
 import { bidiStream, defineService, implement, silentLogger, unary, Worker } from '../../../src/index.js';
 
 export type Sized = { readonly length: number };
@@ -15,7 +14,7 @@ export const Holder = defineService('holder', {
 
 if (process.argv[2] === 'serve') {
   const [options] = await once(process, 'message');
-  const proceeding = deferred<void>();
+  const proceeding = Promise.withResolvers<void>();
   let kept = 0;
   const holder = implement(Holder, {
     async keep(message) {

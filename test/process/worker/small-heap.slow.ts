@@ -1,7 +1,6 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { expect } from 'chai';
-import { deferred } from '../../../src/base/index.js';
 import { Cluster, type ClusterClient, type RpcError, silentLogger } from '../../../src/index.js';
 import { until } from '../../integration/cluster/support.js';
 import { Holder } from './small-heap-program.js';
@@ -33,7 +32,7 @@ describe('a worker with a heap of 64 MiB', () => {
   const reason = (error: RpcError): string => error.reason;
 
   it('rejects further streams while loops hold their last message, and lets those continue', async () => {
-    const proceeding = deferred<void>();
+    const proceeding = Promise.withResolvers<void>();
     async function* messages(): AsyncGenerator<string> {
       yield TEXT;
       await proceeding.promise;

@@ -1,6 +1,5 @@
 /** The states in which a call waits before it can send its input. A source that flows meanwhile must lose nothing. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { deferred } from '../../../src/base/index.js';
 import type { ClusterClient, ClusterClientOptions } from '../../../src/index.js';
 import type { CallPlan, CallState } from './plan.js';
 import type { PlannedCall } from './planned-call.js';
@@ -44,7 +43,7 @@ export const START_IN_STATE: Record<CallState, (calls: readonly PlannedCall[], d
     },
 
     async intercepted(calls, driver) {
-      const released = deferred<void>();
+      const released = Promise.withResolvers<void>();
       let waiting = 0;
       const client = await driver.connect({
         interceptors: [

@@ -1,5 +1,4 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { deferred } from '../../../src/base/index.js';
 import { type ClusterCallOptions, type ClusterClient, RpcError } from '../../../src/index.js';
 import { CallSide, type Progress } from './call-side.js';
 import type { WorkloadCluster } from './cluster.js';
@@ -14,7 +13,7 @@ export class PlannedCall {
   readonly rejections: string[] = [];
   private readonly cluster: WorkloadCluster;
   private readonly cancellation = new AbortController();
-  private readonly resumed = deferred<void>();
+  private readonly resumed = Promise.withResolvers<void>();
   private side: CallSide;
   private source: Source | undefined;
   private error: string | undefined;

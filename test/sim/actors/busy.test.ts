@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { deferred, RpcError } from '../../../src/base/index.js';
+import { RpcError } from '../../../src/base/index.js';
 import { defineService, implement, unary } from '../../../src/rpc/index.js';
 import { grantToWorkers } from '../../../src/worker/index.js';
 import { type Script, Scripted, ScriptedCluster } from './scripted.js';
@@ -14,7 +14,7 @@ describe('busy actors', () => {
 
   it('take no slots of their client for their waiting calls', async () => {
     const cluster = await start(1, { rpc: { callsPerPeerMax: 16 } });
-    const database = deferred<void>();
+    const database = Promise.withResolvers<void>();
     const calls = [...'abc'.repeat(40)].map((key) => cluster.call(key, () => database.promise));
     await cluster.pass(1_000);
     expect(await cluster.stateOf('quiet')).to.equal(0);

@@ -1,4 +1,4 @@
-import { deferred, Prng, RpcError } from '../../../src/base/index.js';
+import { Prng, RpcError } from '../../../src/base/index.js';
 import { Scripted, ScriptedCluster } from './scripted.js';
 
 /** Checks for one seed that calls make progress alongside a backlog, in a deadlock, and after an outage of the store. */
@@ -15,7 +15,7 @@ export async function simulateLiveness(seed: number): Promise<void> {
         throw new Error(`actors are unavailable ${when}: ${error}`);
       });
 
-  const database = deferred<void>();
+  const database = Promise.withResolvers<void>();
   const backlog = Promise.allSettled(
     Array.from({ length: 50 + random.int(50) }, () => cluster.call('hot', () => database.promise)),
   );

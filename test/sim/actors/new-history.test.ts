@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import type { ActorStore } from '../../../src/actors/index.js';
-import { deferred, Prng, RpcError } from '../../../src/base/index.js';
+import { Prng, RpcError } from '../../../src/base/index.js';
 import { Metadata, MetadataLease } from '../../../src/metadata/index.js';
 import { replace } from '../mutation.js';
 import { Database } from './journal.js';
@@ -66,7 +66,7 @@ describe('actors in a new history', () => {
     const { cluster, backup } = await start(1);
     const { metadata } = await cluster.run(cluster.workers[0]!.client());
     const { lost } = await cluster.run(metadata.lease(LONG.leaseMs));
-    const saved = deferred<unknown>();
+    const saved = Promise.withResolvers<unknown>();
     const call = cluster.call('key-0', async (actor) => {
       // It continues at the earliest moment, before its actor has been deactivated.
       await new Promise((resolve) => lost.addEventListener('abort', resolve));
@@ -133,7 +133,7 @@ describe('actors in a new history', () => {
 
   it('do not use the owners of the former history with a lease of the new one', async () => {
     const { cluster, backup } = await start(1);
-    const granting = deferred<void>();
+    const granting = Promise.withResolvers<void>();
     const { lease } = Metadata.prototype;
     const restore = replace(Metadata.prototype, 'lease', async function (this: Metadata, ttlMs: number) {
       await granting.promise;

@@ -1,12 +1,12 @@
 import { expect } from 'chai';
-import { type Deferred, deferred, type NodeId } from '../../../src/base/index.js';
+import type { NodeId } from '../../../src/base/index.js';
 import { parseOptions } from '../../../src/config/index.js';
 import { WorkerGossip } from '../../../src/worker/gossip.js';
 import { directorAddress, SimulatedCluster } from './simulated-cluster.js';
 
 /** A worker's gossip, whose requests for the keys the test answers. */
 class Site extends SimulatedCluster {
-  readonly requests: Deferred<unknown>[] = [];
+  readonly requests: PromiseWithResolvers<unknown>[] = [];
   readonly gossip: WorkerGossip;
 
   constructor() {
@@ -14,7 +14,7 @@ class Site extends SimulatedCluster {
     const runtime = this.runtime('worker', 'w1');
     const { gossip: settings, reconnect } = parseOptions({});
     const unary = ({ name }: { readonly name: string }): Promise<unknown> => {
-      const answer = deferred<unknown>();
+      const answer = Promise.withResolvers<unknown>();
       if (name.endsWith('secrets')) this.requests.push(answer);
       return answer.promise;
     };

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import * as v from 'valibot';
 import { defineActor, implementActor } from '../../../src/actors/index.js';
-import { deferred, isInternalError } from '../../../src/base/index.js';
+import { isInternalError } from '../../../src/base/index.js';
 import {
   batched,
   type CallContext,
@@ -25,7 +25,7 @@ const Account = defineActor('account', { read: unary<string, string>({ idempoten
 /** A worker whose handlers record their callers. The input `hold`, and the schema of `checked`, wait for `release`. */
 async function start(directorCount = 1, options: Options = {}) {
   const sim = await jobCluster('revocation', directorCount, options);
-  const held = deferred<boolean>();
+  const held = Promise.withResolvers<boolean>();
   const slowSchema = v.pipeAsync(
     v.string(),
     v.checkAsync(() => held.promise),
@@ -215,7 +215,7 @@ describe('a revocation', () => {
   it('runs the rest of a batch that waits in a pool', async () => {
     const sim = await start();
     const Pooled = defineService('pooled', { batch: batched<string, string>({ sizeMax: 2, waitMs: 100 }) });
-    const runner = deferred<void>();
+    const runner = Promise.withResolvers<void>();
     const batch = async (inputs: string[], context: object): Promise<string[]> => {
       // As a pool does when one of its threads becomes free.
       await runner.promise;

@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import { deferred } from '../../../src/base/index.js';
 import { itemsOf, jobCluster } from './job-cluster.js';
 
 describe('the leader', () => {
@@ -16,7 +15,7 @@ describe('the leader', () => {
     await run(work.once({}));
     const group = leader()!.group(0);
     const readBarrier = group.readBarrier.bind(group);
-    const confirmation = deferred<void>();
+    const confirmation = Promise.withResolvers<void>();
     group.readBarrier = async (consistency, options) => {
       if (consistency === 'linearizable') await confirmation.promise;
       return await readBarrier(consistency, options);

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { deferred, LIMITS, pause, type RpcError } from '../../../src/base/index.js';
+import { LIMITS, pause, type RpcError } from '../../../src/base/index.js';
 import { serviceClient } from '../../../src/rpc/index.js';
 import { failureOf, MemoryWorld } from '../../integration/rpc/world.js';
 import {
@@ -104,7 +104,7 @@ describe('flow control', () => {
   describe('a producer without credit', () => {
     /** Starts a call that reads its replies only when its input has ended. */
     async function sendThenRead({ echo }: Awaited<ReturnType<typeof start>>['media'], count: number, headers = {}) {
-      const sent = deferred<void>();
+      const sent = Promise.withResolvers<void>();
       function* input() {
         try {
           yield* chunks({ count, bytes: 32 * KiB });

@@ -1,13 +1,13 @@
 import { expect } from 'chai';
 import { AccessControl, AccessFollower } from '../../../src/access/index.js';
-import { deferred, Prng, pause, silentLogger } from '../../../src/base/index.js';
+import { Prng, pause, silentLogger } from '../../../src/base/index.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
 
 describe('an access follower at a new history', () => {
   it('keeps the former rules, but does not count them as known until the new cluster has sent its own', async () => {
     const clock = new SimulatedClock();
     const control = new AccessControl();
-    const sent = deferred<void>();
+    const sent = Promise.withResolvers<void>();
     let watches = 0;
     async function* serverStream(_method: unknown, _input: unknown, { signal }: { signal: AbortSignal }) {
       if (++watches > 1) await sent.promise;

@@ -1,16 +1,16 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect } from 'chai';
-import { deferred, forEachConcurrently } from '../../../src/base/index.js';
+import { forEachConcurrently } from '../../../src/base/index.js';
 
 /** Work that the test completes. */
 function begin(items: number, concurrencyMax: number) {
-  const begun: ReturnType<typeof deferred<void>>[] = [];
+  const begun: PromiseWithResolvers<void>[] = [];
   const all = forEachConcurrently(
     Array.from({ length: items }, (_, at) => at),
     concurrencyMax,
     (at) => {
       expect(at).to.equal(begun.length);
-      const work = deferred<void>();
+      const work = Promise.withResolvers<void>();
       begun.push(work);
       return work.promise;
     },

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { deferred, type NodeId } from '../../../src/base/index.js';
+import type { NodeId } from '../../../src/base/index.js';
 import { type CallAudit, EtcdContext, type EtcdHost } from '../../../src/etcd/context.js';
 import type { StreamMethod, UnaryMethod } from '../../../src/etcd/grpc/method.js';
 import { ClientMemory } from '../../../src/etcd/memory.js';
@@ -98,7 +98,7 @@ describe('etcd: the reply budget', () => {
     const { kv, copies, run, open } = newDirector();
     kv.apply(put('small', 'value'));
     copies.sent = 5;
-    const cancel = deferred<object>();
+    const cancel = Promise.withResolvers<object>();
     const responses = open(WATCH, watchOf('election/1'), cancel.promise, watchOf('small'));
     await run();
     cancel.resolve({ cancel_request: { watch_id: 0 } });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { duplexPair } from 'node:stream';
 import { connect } from 'node:tls';
 import { expect } from 'chai';
-import { type Clock, deferred, silentLogger } from '../../../src/base/index.js';
+import { type Clock, silentLogger } from '../../../src/base/index.js';
 import { TlsAcceptor } from '../../../src/etcd/tls.js';
 import { systemClock } from '../../../src/system/index.js';
 import { temporaryDirectory } from '../../support/certs.js';
@@ -26,7 +26,7 @@ describe('TLS of the etcd gateway', () => {
     const clock: Clock = Object.create(systemClock, {
       setTimer: { value: (_ms: number, reload: () => void) => void reloads.push(reload) },
     });
-    const warned = deferred<object>();
+    const warned = Promise.withResolvers<object>();
     const acceptor = await TlsAcceptor.create({
       tls: files,
       clock,

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { deferred, LIMITS, pause } from '../../../src/base/index.js';
+import { LIMITS, pause } from '../../../src/base/index.js';
 import { type Readiness, readiness } from '../../../src/index.js';
 import { SimulatedClock, SimulatedProcess } from '../../../src/testing/index.js';
 import { UnreadyCauses } from '../../../src/worker/readiness/causes.js';
@@ -27,7 +27,7 @@ describe('readiness', () => {
       () => Promise.reject(Object.create(null)),
       'db: the health check has failed',
     ],
-    hangs: [() => deferred().promise, 'db: the health check took more than 5.0 s'],
+    hangs: [() => Promise.withResolvers().promise, 'db: the health check took more than 5.0 s'],
   };
   for (const [what, [check, reason]] of Object.entries(outcomes)) {
     it(`follows a check that ${what}`, async () => {
@@ -47,7 +47,8 @@ describe('readiness', () => {
 
   it('abandons a check that never ends, and recovers with the next', async () => {
     const signals: AbortSignal[] = [];
-    const check = ({ signal }: { signal: AbortSignal }) => (signals.push(signal) === 1 ? deferred().promise : true);
+    const check = ({ signal }: { signal: AbortSignal }) =>
+      signals.push(signal) === 1 ? Promise.withResolvers().promise : true;
     const monitor = monitorOf(readiness('db', { check, intervalMs: '1s', timeoutMs: 100 }));
     await clock.advance(1_000);
     expect(signals.map(({ aborted }) => aborted)).to.deep.equal([true]);
@@ -60,7 +61,7 @@ describe('readiness', () => {
   });
 
   it('ignores the result of an abandoned check', async () => {
-    const late = deferred<boolean>();
+    const late = Promise.withResolvers<boolean>();
     const results = [late.promise];
     const { causes } = monitorOf(readiness('db', { check: () => results.pop() ?? false }));
     await clock.advance(11_000);

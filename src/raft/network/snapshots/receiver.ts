@@ -155,10 +155,7 @@ export class SnapshotReceiver {
       const message = `${this.running.size} snapshots are already being received`;
       throw RpcError.of('OVERLOADED', message, { retryAfterMs: BUSY_MS });
     }
-    let end = (): void => undefined;
-    const ended = new Promise<void>((resolve) => {
-      end = resolve;
-    });
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>();
     this.running.set(group, { begin, stop, ended });
     return () => {
       this.running.delete(group);

@@ -1,6 +1,5 @@
 import {
   type Clock,
-  deferred,
   FlotillaError,
   IdleTimer,
   isPermanentRejection,
@@ -129,7 +128,7 @@ export class SnapshotSender {
     const stalled = new AbortController();
     const signal = AbortSignal.any([ending.signal, this.renewal.signal, stalled.signal]);
     /** The start offset from the receiver; `undefined` when the attempt ends before that. */
-    const start = deferred<number | undefined>();
+    const start = Promise.withResolvers<number | undefined>();
     // The idle timeout of QUIC only notices a dead connection, but not a peer that stores nothing.
     const idle = new IdleTimer(host.clock, host.transfer.stallMs, () =>
       stalled.abort(

@@ -1,4 +1,4 @@
-import { Denque, deferred, RpcError } from '../../../base/index.js';
+import { Denque, RpcError } from '../../../base/index.js';
 import type { OutgoingMessage, SendQueue } from './send-queue.js';
 
 /**
@@ -7,7 +7,7 @@ import type { OutgoingMessage, SendQueue } from './send-queue.js';
  */
 export class Outbox {
   /** Resolves when all messages have been written or dropped. */
-  readonly written = deferred<void>();
+  readonly written = Promise.withResolvers<void>();
   private readonly stream: OutboxStream;
   private readonly entries = new Denque<OutboxEntry>();
   /** Set while the oldest message is in a send queue. */

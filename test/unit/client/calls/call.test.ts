@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { deferred, RpcError } from '../../../../src/base/index.js';
+import { RpcError } from '../../../../src/base/index.js';
 import { type ClusterCallOptions, watchSignals } from '../../../../src/rpc/index.js';
 import { errorOf, FakeCluster, GET, PUT } from '../fake-cluster.js';
 
@@ -87,7 +87,7 @@ describe('a call of a cluster client', () => {
   });
 
   it('is ended by close while it waits in an interceptor', async () => {
-    const cluster = new FakeCluster({ workers: 1, interceptors: [() => () => deferred().promise] });
+    const cluster = new FakeCluster({ workers: 1, interceptors: [() => () => Promise.withResolvers().promise] });
     const failure = errorOf(cluster.client.unary(GET, {}));
     const broadcast = cluster.client.callAllWorkers('kv.get', {});
     await cluster.client.close();
@@ -97,7 +97,7 @@ describe('a call of a cluster client', () => {
   });
 
   it('continues during a drain if it is in an interceptor', async () => {
-    const token = deferred<void>();
+    const token = Promise.withResolvers<void>();
     const cluster = new FakeCluster({
       workers: 1,
       interceptors: [(next) => (request) => token.promise.then(() => next(request))],
@@ -114,7 +114,7 @@ describe('a call of a cluster client', () => {
   });
 
   it('is awaited by drain while an interceptor has its reply', async () => {
-    const logged = deferred<void>();
+    const logged = Promise.withResolvers<void>();
     const cluster = new FakeCluster({
       workers: 1,
       interceptors: [(next) => (request) => Promise.all([next(request), logged.promise]).then(([reply]) => reply)],

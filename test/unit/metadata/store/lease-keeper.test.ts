@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { deferred, RpcError } from '../../../../src/base/index.js';
+import { RpcError } from '../../../../src/base/index.js';
 import { encodeRequest, type KvCommand, type MetadataStore, singleKey } from '../../../../src/metadata/index.js';
 import { decodeRequest } from '../../../../src/metadata/protocol/command-decoder.js';
 import { AHEAD_MS_MAX } from '../../../../src/metadata/store/lease-deadlines.js';
@@ -124,7 +124,7 @@ describe('leases at the leader', () => {
       return onForwarded(command, options);
     };
     const request = encodeRequest({ command: renewal(id), origin: 'user', session: undefined });
-    const { promise, ...settle } = deferred<Uint8Array>();
+    const { promise, ...settle } = Promise.withResolvers<Uint8Array>();
     store.submitAdmitted({ request, replyBytes: 0 }, { user: 'u', unsentBytes: 0 }, { timeoutMs: 1_000 }, settle);
     await cluster.run(promise);
     expect(priorities).to.deep.equal(['urgent']);
@@ -170,7 +170,7 @@ describe('leases at the leader', () => {
     it('are not renewed from the memory of the former leader', async () => {
       const lease = await grant(10_000);
       const { store, group } = cluster.leader;
-      const barrier = deferred<void>();
+      const barrier = Promise.withResolvers<void>();
       group.readBarrier = () => barrier.promise;
       const renewing = renew(lease, store);
       expect(await isPrompt(renewing)).to.equal(false);
