@@ -1,16 +1,15 @@
 import { existsSync, mkdirSync } from 'node:fs';
-import nodeModule from 'node:module';
+import { enableCompileCache } from 'node:module';
 import { dirname, join } from 'node:path';
 import { userCacheDirectory, whyUntrusted } from '../transport/quic/index.js';
 
 /**
- * Lets Node.js 22 and newer cache the compiled code of the modules that are loaded from now on. Node.js runs that code, and its
+ * Lets Node.js cache the compiled code of the modules that are loaded from now on. Node.js runs that code, and its
  * default directory is below the shared `/tmp`, so the cache is kept where no other user can replace it.
  */
 export function useCompileCache(command: string | undefined): void {
-  const { enableCompileCache } = nodeModule as { enableCompileCache?: (directory: string) => unknown };
   const { NODE_COMPILE_CACHE, NODE_DISABLE_COMPILE_CACHE } = process.env;
-  if (enableCompileCache === undefined || NODE_COMPILE_CACHE || NODE_DISABLE_COMPILE_CACHE) return;
+  if (NODE_COMPILE_CACHE || NODE_DISABLE_COMPILE_CACHE) return;
   if (command !== undefined && SERVERS.includes(command)) return;
   try {
     const directory = join(userCacheDirectory(), 'compile-cache');

@@ -33,7 +33,7 @@ interface OpenObject {
   valueStart: number | undefined;
 }
 
-/** Scans valid JSON for rounded integers and conflicting keys. A reviver sees neither in Node.js 20. */
+/** Scans valid JSON for rounded integers and conflicting keys. A reviver sees only the last value of a key. */
 function rejectLosses(text: string): void {
   const path: Path = [];
   /** `undefined` stands for an array. */

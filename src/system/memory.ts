@@ -6,8 +6,8 @@ import { cgroupMemoryBytes } from './cgroup.js';
 /** The memory available to the process, in bytes: the machine's, or a lower limit of its container, service or slice. */
 export function systemMemoryBytes(): number {
   // Node.js reads only the process's own cgroup, but it also knows the soft limit of cgroup v1. Without a limit it
-  // returns 0 or a huge number. Node.js 20 has the function, although its type is optional.
-  const constrained = process.constrainedMemory?.() || Number.POSITIVE_INFINITY;
+  // returns 0 or a huge number.
+  const constrained = process.constrainedMemory() || Number.POSITIVE_INFINITY;
   return Math.min(totalmem(), constrained, cgroupMemoryBytes());
 }
 

@@ -21,8 +21,7 @@ function newResource(): AsyncResource {
 }
 
 /**
- * Before Node.js 24, `enterWith` modifies the current resource, so each call needs its own. That implementation, which
- * `--no-async-context-frame` restores, has the property `enabled`.
+ * With `--no-async-context-frame`, `enterWith` modifies the current resource, so each call needs its own. That implementation
+ * has the property `enabled`.
  */
-const HAS_IMMUTABLE_CONTEXTS =
-  Number.parseInt(process.versions.node, 10) >= 24 && !('enabled' in new AsyncLocalStorage());
+const HAS_IMMUTABLE_CONTEXTS = !('enabled' in new AsyncLocalStorage());

@@ -71,13 +71,7 @@ export function isCopiedAsFields(value: object): boolean {
 }
 
 export function isPlainString(text: string): boolean {
-  return text === '' || (text.charCodeAt(0) !== 0xfeff && (text as string & WellFormed).isWellFormed());
-}
-
-/** Node.js 20 has these methods of ES2024. */
-interface WellFormed {
-  isWellFormed(): boolean;
-  toWellFormed(): string;
+  return text === '' || (text.charCodeAt(0) !== 0xfeff && text.isWellFormed());
 }
 
 /** msgpackr writes an object as a map 16. */
@@ -124,7 +118,7 @@ export class Translation {
 
   private copyString(text: string): unknown {
     if (isPlainString(text)) return text;
-    if (!this.uses(DIALECT.EXACT)) return (text as string & WellFormed).toWellFormed();
+    if (!this.uses(DIALECT.EXACT)) return text.toWellFormed();
     // The odd parts are what the pattern has matched.
     const parts = text.split(/(^\ufeff+|\p{Surrogate}\ufeff*)/u);
     const unitsOf = (part: string): number[] => part.split('').map((unit) => unit.charCodeAt(0));

@@ -38,7 +38,7 @@ export const realDateMs: () => number = /^function now\(\) \{\s*\[native code\]/
 
 /**
  * Loads a module of Node.js that keeps the timer functions which it finds at that time, and could otherwise keep fake ones.
- * Never import `node:http` instead: since Node.js 22, that evaluates its lazy exports, which load `node:tls` and `node:http2`.
+ * Never import `node:http` instead: that evaluates its lazy exports, which load `node:tls` and `node:http2`.
  */
 export function loadWithRealTimers<Module>(name: `node:${string}`): Module {
   const load = (): Module => process.getBuiltinModule(name) as Module;

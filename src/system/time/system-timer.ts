@@ -63,7 +63,7 @@ export class SystemTimer {
   private setReal(delayMs: number): void {
     // Node.js fires a timer immediately if its delay exceeds the maximum, so such a delay is split.
     if (delayMs > DELAY_MS_MAX) this.real = setTimeout(() => this.setReal(delayMs - DELAY_MS_MAX), DELAY_MS_MAX);
-    // Newer versions of Node.js print a warning for a negative delay.
+    // Node.js prints a warning for a negative delay.
     else this.real = setTimeout(() => this.onRealTimer(), Math.max(0, delayMs));
     if (this.unref) this.real.unref();
   }

@@ -7,9 +7,8 @@ import type { TcpContext } from './context.js';
 /**
  * Sits between a TLS socket and its HTTP/2 session.
  *
- * `node:http2` reads nothing while one of its writes is incomplete. With windows larger than the socket buffers, two
- * nodes that both send would deadlock. So this stream completes each write immediately and reports the backlog to its
- * owner, which pauses the streams. It also limits the session's parsing time per event-loop iteration.
+ * It limits the session's parsing time per event-loop iteration. It also completes each write immediately and reports the
+ * backlog to its owner, which counts it as buffered memory and pauses the streams.
  */
 export class SocketPipe extends Duplex {
   /** When bytes last arrived. */
@@ -123,5 +122,5 @@ export class SocketPipe extends Duplex {
 /** The approximate memory overhead of a pending write. A peer can cause many small ones. */
 const WRITE_BYTES = 256;
 const LARGE_PART_BYTES = 4 * 1024;
-/** How much is read from the socket while the session waits for a write to complete. */
+/** How much is read from the socket ahead of the session. */
 const READ_AHEAD_BYTES = 64 * 1024;

@@ -190,7 +190,7 @@ export function firstTicketKey(given: Uint8Array | undefined, random: Random): U
 }
 
 function sameSet(a: ReadonlySet<string>, b: ReadonlySet<string>): boolean {
-  return a.size === b.size && [...a].every((entry) => b.has(entry));
+  return a.size === b.size && a.isSubsetOf(b);
 }
 
 const TICKET_KEY_BYTES = 48;

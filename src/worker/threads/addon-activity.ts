@@ -130,9 +130,7 @@ function hasAddonHandle(): boolean {
 }
 
 function createHook(callbacks: asyncHooks.HookCallbacks): asyncHooks.AsyncHook {
-  // Older versions of Node.js ignore this option.
-  const options = { trackPromises: false, ...callbacks };
-  return asyncHooks.createHook(options);
+  return asyncHooks.createHook({ trackPromises: false, ...callbacks });
 }
 
 const NODE_TYPES: ReadonlySet<string> = new Set([

@@ -52,14 +52,15 @@ async function registerTsx(url: string): Promise<boolean> {
 
 /** Node's type stripping does not map `./api.js` to `./api.ts`. */
 function resolveToSources(): void {
-  type Resolve = (specifier: string, context: { readonly parentURL?: string }) => unknown;
-  const resolve = (specifier: string, context: Parameters<Resolve>[1], next: Resolve): unknown => {
-    const { parentURL } = context;
-    const isMapped =
-      specifier.startsWith('.') && parentURL?.endsWith('ts') && sourceOf(new URL(specifier, parentURL).href);
-    return next(isMapped ? specifier.replace(/js$/, 'ts') : specifier, context);
-  };
-  (nodeModule as { registerHooks?(hooks: object): void }).registerHooks?.({ resolve });
+  // Bun, which maps them itself, has no hooks.
+  nodeModule.registerHooks?.({
+    resolve(specifier, context, next) {
+      const { parentURL } = context;
+      const isMapped =
+        specifier.startsWith('.') && parentURL?.endsWith('ts') && sourceOf(new URL(specifier, parentURL).href);
+      return next(isMapped ? specifier.replace(/js$/, 'ts') : specifier, context);
+    },
+  });
 }
 
 /** What to do about valid TypeScript that Node.js cannot run. A mistake that tsx would also reject gets no advice. */
@@ -90,9 +91,9 @@ function lacksExtension(url: string | undefined): boolean {
 
 let hasTsx = false;
 
-const INSTALL_TSX = `if Node.js ${process.versions.node} cannot run this TypeScript, run \`npm install --save-dev tsx\`, and Flotilla will use it`;
+const INSTALL_TSX = 'if Node.js cannot run this TypeScript, run `npm install --save-dev tsx`, and Flotilla will use it';
 /** The usual prefixes of `paths` in tsconfig.json, which no package has. */
 const PATH_ALIAS = /^Cannot find package '(?:@\/|~)/;
 const MISSING_EXPORT = /does not provide an export named|^Named export .* not found|^Export .* is not defined/;
-/** How V8 rejects decorators, `using`, and `import` or `export` in CommonJS. */
+/** How V8 rejects decorators, and `import` or `export` in CommonJS. */
 const UNCOMPILED_SYNTAX = /^(?:Unexpected |Invalid or unexpected token|Cannot use import statement)/;

@@ -1,7 +1,6 @@
 import { AddonActivity } from './addon-activity.js';
-import { prepareStackProbe, probeStack, type Verdict } from './addon-stack.js';
+import { probeStack, type Verdict } from './addon-stack.js';
 import { CAN_INTERRUPT, PHASE, SHARED } from './messages.js';
-import { makeThreadOutputSynchronous } from './output.js';
 import type { ThreadData } from './worker-link.js';
 
 /**
@@ -12,10 +11,8 @@ import type { ThreadData } from './worker-link.js';
  */
 export function prepareThreadExit({ port, shared, flagLock }: ThreadData, isBusy: () => boolean): () => void {
   const addons = new AddonActivity(() => Atomics.store(shared, SHARED.hasAddon, 1));
-  prepareStackProbe();
   const assess = (): Verdict => (addons.canInterrupt() ? probeStack(flagLock) : 'unsafe');
   Reflect.set(globalThis, Symbol.for(CAN_INTERRUPT), assess);
-  process.prependListener('exit', makeThreadOutputSynchronous);
   afterExitListeners(() => endInspections(shared));
 
   let delayMs = 0;

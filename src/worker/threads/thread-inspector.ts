@@ -1,4 +1,3 @@
-import type { Debugger } from 'node:inspector';
 import type { Worker } from 'node:worker_threads';
 import { nextIteration, sleep } from '../../system/index.js';
 import { ThreadSessions } from './thread-sessions.js';
@@ -12,7 +11,7 @@ export class ThreadInspector {
   private readonly sessionId: string;
   private readonly onReply = new Map<number, (reply: Reply) => void>();
   private isDebugging = false;
-  private paused = Promise.withResolvers<readonly CallFrame[]>();
+  private paused = Promise.withResolvers<void>();
 
   /** Runs `use` with a session. Resolves with false if the thread exits first, or the runtime provides no inspector. */
   static async with(thread: Worker, use: (inspector: ThreadInspector) => Promise<boolean>): Promise<boolean> {
@@ -51,7 +50,7 @@ export class ThreadInspector {
   private readonly onMessage = (text: string): void => {
     const message = JSON.parse(text) as Reply;
     if (message.id !== undefined) this.onReply.get(message.id)?.(message);
-    else if (message.method === 'Debugger.paused') this.paused.resolve(message.params?.callFrames ?? []);
+    else if (message.method === 'Debugger.paused') this.paused.resolve();
   };
 
   /** Evaluates `expression` on top of the code that the thread is running. */
@@ -65,20 +64,6 @@ export class ThreadInspector {
     this.isDebugging = true;
     // Sent together, because a loop of slow native calls rarely checks for requests.
     await Promise.all([this.request('Debugger.enable'), this.request('Debugger.pause'), this.paused.promise]);
-  }
-
-  /**
-   * Whether native code may have called the paused code during a property access. V8 can restart all frames above the first
-   * that calls native code, or is an async function or generator.
-   */
-  async mayBeInNativeAccessor(): Promise<boolean> {
-    const frames = await this.paused.promise;
-    const caller = frames.find(({ canBeRestarted }) => !canBeRestarted);
-    if (caller === undefined || caller === frames[0]) return false;
-    const start = caller.location;
-    const end = { ...start, columnNumber: (start.columnNumber ?? 0) + 1 };
-    const { result } = await this.request('Debugger.getPossibleBreakpoints', { start, end });
-    return result?.locations?.[0]?.type !== 'call';
   }
 
   /** Resumes the thread for one step, and resolves when it is paused again. */
@@ -116,15 +101,9 @@ let lastRequest = 0;
 const open = new Set<ThreadInspector>();
 const STEP_TIMEOUT_MS = 100;
 
-type CallFrame = Debugger.CallFrame & { readonly canBeRestarted?: boolean };
-
 interface Reply {
   readonly id?: number;
   /** Set in notifications. */
   readonly method?: string;
-  readonly params?: { readonly callFrames?: readonly CallFrame[] };
-  readonly result?: {
-    readonly locations?: readonly Debugger.BreakLocation[];
-    readonly result?: { readonly value?: unknown };
-  };
+  readonly result?: { readonly result?: { readonly value?: unknown } };
 }

@@ -77,8 +77,7 @@ export class ThreadStopper {
 /** A loop that passes a callback to an addon is mostly paused in that callback, so this steps out of it. */
 async function stepToSafety(inspector: ThreadInspector): Promise<boolean> {
   for (let steps = 0; steps < STEPS_OUT_MAX; steps++) {
-    const isHiddenCallback = HIDES_ACCESSORS && (await inspector.mayBeInNativeAccessor());
-    if (!isHiddenCallback && (await askIsSafe(inspector))) return true;
+    if (await askIsSafe(inspector)) return true;
     await inspector.step('stepOut');
   }
   return false;
@@ -95,8 +94,6 @@ async function askIsSafe(inspector: ThreadInspector): Promise<boolean> {
   throw new Error('the flags of V8 are locked');
 }
 
-/** In this version of Node.js, a stack trace omits a getter or setter of an addon once it has been used a few times. */
-const HIDES_ACCESSORS = process.versions.node.startsWith('20.');
 const IS_SAFE = `globalThis[Symbol.for('${CAN_INTERRUPT}')]()`;
 const RETRY_MS = 100;
 const RETRY_MAX_MS = 5_000;

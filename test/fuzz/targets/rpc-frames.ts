@@ -1,5 +1,4 @@
-import { strictEqual } from 'node:assert';
-import { inspect, isDeepStrictEqual } from 'node:util';
+import { deepStrictEqual } from 'node:assert';
 import { RpcError, SendBuffer } from '../../../src/base/index.js';
 import { appendMessage, readPayload } from '../../../src/rpc/messages/payload.js';
 import { readErrorBody } from '../../../src/rpc/wire/error-body.js';
@@ -40,11 +39,8 @@ export function fuzz(data: Buffer): void {
   const split = (data[0] ?? 0) % (stream.length + 1);
   const whole = read([stream]);
   const inParts = read([stream.subarray(0, split), stream.subarray(split)]);
-  // Timestamps beyond the range of `Date` become invalid dates, which Node.js 20 never finds equal.
-  if (!isDeepStrictEqual(inParts, whole)) strictEqual(inspect(inParts, IN_FULL), inspect(whole, IN_FULL));
+  deepStrictEqual(inParts, whole);
 }
-
-const IN_FULL = { depth: null, maxArrayLength: null, maxStringLength: null, customInspect: false };
 
 /** Returns what the frames contain, and the fault with which the stream ends, if any. */
 export function read(parts: readonly Buffer[]): unknown[] {

@@ -234,11 +234,8 @@ describe('the loader of the addon', () => {
 
   it('finds the addon under the permission model, or names the missing flag', async () => {
     putAddon(addons, 'one');
-    const model = process.allowedNodeEnvironmentFlags.has('--permission')
-      ? '--permission'
-      : '--experimental-permission';
     const readable = [PROJECT_ROOT, installed, tools.folder].map((path) => `--allow-fs-read=${path}`);
-    const flags = [model, '--allow-addons', ...readable];
+    const flags = ['--permission', '--allow-addons', ...readable];
     expect(await node(...flags, `--allow-fs-read=${addons}`, program())).to.equal('addon\n');
     expect(await node(...flags, program())).to.include(`without --allow-fs-read=${addons};`);
   });

@@ -6,7 +6,6 @@ import { PUBLIC_API, Sandbox } from './flotilla.js';
 
 const MISTAKE_IN_LINE_3 = "const shop = {\n  price: 3\n  currency: 'EUR',\n};";
 const INSTALL_TSX = 'npm install --save-dev tsx';
-const stripsTypes = Boolean(Reflect.get(process.features, 'typescript'));
 
 describe('a module that does not load', () => {
   const sandbox = new Sandbox();
@@ -101,10 +100,10 @@ describe('a module that does not load', () => {
     ["import { PathLike } from 'node:fs';", '`import type`'],
     ["JSON.parse('x');", 'app.mts:1'],
   ] as const) {
-    it(`asks for tsx only if Node.js runs no TypeScript at all: ${source}`, async () => {
-      const failure = await serve('app.mts', source);
-      if (stripsTypes) expect(failure).to.include(expected).and.not.include(INSTALL_TSX);
-      else expect(failure).to.include(INSTALL_TSX);
+    it(`does not ask for tsx where it would not help: ${source}`, async () => {
+      expect(await serve('app.mts', source))
+        .to.include(expected)
+        .and.not.include(INSTALL_TSX);
     });
   }
 });

@@ -14,7 +14,7 @@ export const NPX: Command = ['npx', '--no', '--', 'flotilla'];
 
 /** Runs the example of Cluster.local, `flotilla up` and `flotilla call`. */
 export async function expectWorking(project: Project, node: Command, flotilla: Command): Promise<void> {
-  const { code } = await transform(read('examples/typed-service/in-process.ts'), { loader: 'ts', target: 'node20' });
+  const { code } = await transform(read('examples/typed-service/in-process.ts'), { loader: 'ts' });
   project.write('in-process.mjs', code);
   expect(await project.run(...node, 'in-process.mjs')).to.equal('3\n4\n');
   expect(await project.upAndCall(flotilla)).to.equal('{"counts":{"a":2,"b":1},"total":3}\n');

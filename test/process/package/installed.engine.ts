@@ -66,18 +66,15 @@ describe('flotilla engine build in a project that has installed a tarball withou
   it('serves worker threads, the CommonJS copy and the permission model', async () => {
     project.write('thread.js', "import { Worker } from 'node:worker_threads';new Worker('./app.js');");
     project.write('copy.cjs', `const { Cluster } = require('./node_modules/flotilla-rpc/lib/index.cjs');${BODY}`);
-    const model = process.allowedNodeEnvironmentFlags.has('--permission')
-      ? '--permission'
-      : '--experimental-permission';
-    const allowed = [
+    const flags = [
+      '--permission',
       '--allow-addons',
       '--allow-worker',
       '--allow-net',
       `--allow-fs-read=${project.folder}`,
       `--allow-fs-read=${addons}`,
     ];
-    const flags = allowed.filter((flag) => process.allowedNodeEnvironmentFlags.has(flag));
-    for (const args of [['thread.js'], ['copy.cjs'], [model, ...flags, 'app.js']]) {
+    for (const args of [['thread.js'], ['copy.cjs'], [...flags, 'app.js']]) {
       expect(await project.node(...args), args.join(' ')).to.equal(`${file}\n`);
     }
   });

@@ -58,6 +58,6 @@ async function projectWith(env: NodeJS.ProcessEnv): Promise<Project> {
   const source = readFileSync(join(ROOT, 'examples/typed-service/in-process.ts'), 'utf8');
   // The program's deadline is for idle machines.
   const patient = source.replace(/timeoutMs: [\d_]+/, 'timeoutMs: 60_000');
-  project.write('in-process.mjs', (await transform(patient, { loader: 'ts', target: 'node20' })).code);
+  project.write('in-process.mjs', (await transform(patient, { loader: 'ts' })).code);
   return project;
 }

@@ -44,13 +44,17 @@ describe('the choice of a QUIC engine', () => {
   });
 
   it('finds its platform under the permission model, whose error lets a node fall back to TCP', async () => {
-    const flag = process.allowedNodeEnvironmentFlags.has('--permission') ? '--permission' : '--experimental-permission';
     const root = fileURLToPath(new URL('../../../../..', import.meta.url));
     const code = `
       import(${ENGINES}).then((m) => m.loadEngine()).catch(async ({ code }) => {
         console.log(code, (await import(new URL('addon-files.js', ${ENGINES}))).addonPlatform());
       })`;
-    const { stdout } = await promisify(execFile)(process.execPath, [flag, `--allow-fs-read=${root}`, '--eval', code]);
+    const { stdout } = await promisify(execFile)(process.execPath, [
+      '--permission',
+      `--allow-fs-read=${root}`,
+      '--eval',
+      code,
+    ]);
     expect(stdout).to.equal(`NATIVE_UNAVAILABLE ${addonPlatform()}\n`);
   });
 });

@@ -2,8 +2,8 @@ import { expect } from 'chai';
 import { usableCores } from '../../../../src/worker/threads/cpu-limit.js';
 
 describe('the default number of threads', () => {
-  const coresWith = (groups: string, files: Record<string, string>): number =>
-    usableCores(64, (path) =>
+  const coresWith = (groups: string, files: Record<string, string>, cores = 64): number =>
+    usableCores(cores, (path) =>
       path === '/proc/self/cgroup' ? groups : (files[path.replace('/sys/fs/cgroup', '')] ?? ''),
     );
 
@@ -16,6 +16,10 @@ describe('the default number of threads', () => {
   it('is the CPU limit of the container, rounded up', () => {
     expect(coresWith('0::/\n', { '/cpu.max': '250000 100000\n' })).to.equal(3);
     expect(coresWith('0::/\n', { '/cpu.max': '10000 100000\n' })).to.equal(1);
+  });
+
+  it('is rounded up although Node.js has rounded the limit down', () => {
+    expect(coresWith('0::/\n', { '/cpu.max': '150000 100000\n' }, 1)).to.equal(2);
   });
 
   it('follows the smallest limit above the process', () => {
