@@ -1,3 +1,3 @@
 module flotilla/benches/link
 
-go 1.26.0
+go 1.27
