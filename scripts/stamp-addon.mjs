@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
  */
 export function stampAddon(root) {
   const crate = join(root, 'src/engine');
-  const buildFiles = ['Cargo.lock', 'Cargo.toml', 'build.rs', 'quiche-patch.json'];
+  const buildFiles = ['Cargo.lock', 'Cargo.toml', 'build.rs'];
   const paths = [...buildFiles, ...filesIn(join(crate, 'src')).map((path) => `src/${path}`)];
   // Git may check out other line endings on Windows, and binaries of all platforms go into one package.
   const sources = paths.map((path) => [path, readFileSync(join(crate, path), 'utf8').replaceAll('\r\n', '\n')]);

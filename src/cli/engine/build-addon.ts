@@ -9,7 +9,6 @@ import { writeAtomically } from '../output/write-file.js';
 import { type CargoOptions, cargo } from './cargo.js';
 import { copyFolder } from './copy-folder.js';
 import { type Crate, noticesOf } from './notices.js';
-import { patchQuiche } from './patch-quiche.js';
 import { checkPrerequisites, type Toolchain } from './prerequisites.js';
 import { rustFlags } from './targets.js';
 
@@ -34,7 +33,6 @@ export async function buildAddon(triple: string, file: string, signal: AbortSign
     progress.setStep('downloading crates');
     const crates = await linkedCrates(toolchain, options);
     const notices = noticesOf(crates);
-    await patchQuiche(crates, cwd);
     const binary = await compile(toolchain, options, progress);
     await writeAtomically(file.replace(/node$/, 'LICENSES.txt'), Buffer.from(notices), 0o644);
     await writeAtomically(file, binary, 0o755);

@@ -1,6 +1,7 @@
 //! Certificates and transport parameters, and the connections that are made with them.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::num::NonZeroUsize;
 
 use boring::error::ErrorStack;
 use boring::pkey::PKey;
@@ -21,6 +22,9 @@ pub const PEER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 2)
 /// BoringSSL would also offer ML-KEM, with which the first flight of a client does not fit into one datagram.
 const CURVES: &str = "X25519:P-256:P-384";
 const UDP_PAYLOAD_BYTES_MAX: u16 = 65_527;
+/// quiche closes a connection that has more unacknowledged packets than this. Its default of 22,000 is less than a window of
+/// 32 MiB holds. This is about twice what the largest window, 256 MiB, holds in packets of 1,200 bytes.
+const UNACKNOWLEDGED_PACKETS_MAX: usize = 450_000;
 
 #[napi(object, object_to_js = false)]
 pub struct Settings {
@@ -146,6 +150,7 @@ fn set_limits(quic: &mut quiche::Config, settings: &Settings) -> Result<()> {
     quic.set_max_stream_window(stream_window);
     quic.set_initial_max_streams_bidi(streams.into());
     quic.set_initial_max_streams_uni(streams.into());
+    quic.set_max_outstanding_sent_packets(NonZeroUsize::new(UNACKNOWLEDGED_PACKETS_MAX));
     quic.set_disable_active_migration(true);
     quic.enable_dgram(true, queue_length.into(), queue_length.into());
     Ok(())

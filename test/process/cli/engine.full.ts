@@ -86,22 +86,6 @@ describe('flotilla engine build', () => {
     expect(readdirSync(tools.env.CARGO_TARGET_DIR)).to.deep.equal([]);
   });
 
-  it("compiles a patched copy of quiche, and leaves Cargo's download unchanged", async () => {
-    const [download, compiled] = [join(tools.folder, 'quiche/src/lib.rs'), join(sandbox.dir, 'lib.rs')];
-    const original = readFileSync(download, 'utf8');
-    tools.compileWith(`cp "$(cut -d '"' -f 2 .cargo/config.toml)/src/lib.rs" ${compiled}`);
-    expect(await build()).to.include({ code: 0 });
-    expect(readFileSync(compiled, 'utf8')).to.include(original).and.not.equal(original);
-    expect(readFileSync(download, 'utf8')).to.equal(original);
-  });
-
-  it('fails before it compiles if the patch does not apply to quiche', async () => {
-    writeFileSync(join(tools.folder, 'quiche/src/lib.rs'), '');
-    const { code, stderr } = await build();
-    expect([code, tools.compilations]).to.deep.equal([1, []]);
-    expect(stderr).to.include('BUILD_FAILED: quiche-patch.json does not apply to quiche 1.0.0: src/lib.rs');
-  });
-
   it('names every missing or outdated prerequisite in one line, with the commands that install them', async () => {
     tools.program('rustc', 'echo rustc 1.9.0');
     tools.program('cmake', 'echo cmake version 3.5.1');

@@ -1,7 +1,6 @@
-import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '../../support/certs.js';
-import { PROJECT_ROOT } from '../../unit/project/project-root.js';
 
 /** Shell scripts in place of Rust and the build tools. The "binary" that they produce is the text `fake INTERFACE`. */
 export class FakeToolchain {
@@ -20,7 +19,7 @@ export class FakeToolchain {
   constructor(host: string) {
     this.program(
       'rustc',
-      `if [ "$1" = -vV ]; then printf 'rustc 1.95.0\\nhost: ${host}\\n'; else echo "${this.folder}"; fi`,
+      `if [ "$1" = -vV ]; then printf 'rustc 1.100.0\\nhost: ${host}\\n'; else echo "${this.folder}"; fi`,
     );
     this.program('cmake', 'echo cmake version 3.25.1');
     for (const name of ['c++', 'make', 'git', 'apt-get']) this.program(name, '');
@@ -28,13 +27,11 @@ export class FakeToolchain {
     this.write('dlopen.cjs', DLOPEN);
     this.write('calls', '');
     const packages = ['quiche', 'macro'].map((name) => {
-      mkdirSync(join(this.folder, name, 'src'), { recursive: true });
+      mkdirSync(join(this.folder, name));
       this.write(`${name}/LICENSE`, `The licence of ${name}`);
       const manifest_path = join(this.folder, name, 'Cargo.toml');
       return { name, version: '1.0.0', license: 'MIT', repository: null, source: 'registry', manifest_path };
     });
-    const patch = JSON.parse(readFileSync(join(PROJECT_ROOT, 'src/engine/quiche-patch.json'), 'utf8'));
-    for (const { file, find } of patch) appendFileSync(join(this.folder, 'quiche', file), `${find}\n`);
     this.write('metadata.json', JSON.stringify({ packages }));
     this.compileWith('');
   }

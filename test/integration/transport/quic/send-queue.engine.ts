@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import { serverNameOf } from '../../../../src/base/index.js';
 import { loadEngine } from '../../../../src/transport/quic/engines.js';
-import type { EngineName, NativeConnection } from '../../../../src/transport/quic/native.js';
+import type { EngineName, NativeConnection, NativeSettings } from '../../../../src/transport/quic/native.js';
 import { pemFor, until } from './support.js';
 
 /** Stream ids, in the order of their priority. */
@@ -62,7 +62,7 @@ for (const engine of ['addon', 'matrixai'] as const) {
 
 describe('a stream with a frame header of more than 12 bytes (addon)', () => {
   it('stays queued, however little room a packet has', async () => {
-    const [client, server] = await connected('addon', 2 ** 29);
+    const [client, server] = await connected('addon', { streamsMax: 2 ** 29 });
     // An id of 8 bytes and an offset of 4 make the header as long as an id from 16,384 and an offset from 1 GiB do.
     const id = 2 ** 30;
     for (let half = 0; half < 2; half += 1) {
@@ -81,8 +81,36 @@ describe('a stream with a frame header of more than 12 bytes (addon)', () => {
   });
 });
 
+describe('a sender with a large window (addon)', () => {
+  it("may have more packets in flight than quiche's default limit of 22,000", async () => {
+    // Large packets open the congestion window far enough, even if slow start ends early. Small ones then fill it.
+    const [largeBytes, smallBytes, windowBytes] = [65_000, 60, 2 ** 25];
+    const [client, server] = await connected('addon', {
+      packetBytes: largeBytes,
+      connectionWindowBytes: windowBytes,
+      streamWindowBytes: windowBytes,
+    });
+    const data = Buffer.alloc(2 ** 22);
+    for (let round = 0; round < 5; round += 1) {
+      client.streamSend(0, data, false);
+      while (passOne(client, server, largeBytes));
+      pass(server, client);
+    }
+    client.streamSend(0, data, false);
+    let inFlight = 0;
+    while (inFlight < 23_000 && passOne(client, server, smallBytes)) inFlight += 1;
+    expect(client.localError()?.reason).to.equal(undefined);
+    expect(inFlight).to.equal(23_000);
+    client.free();
+    server.free();
+  });
+});
+
 /** A client and a server without sockets, with a complete handshake and nothing in flight. */
-async function connected(engine: EngineName, streamsMax = 10): Promise<[NativeConnection, NativeConnection]> {
+async function connected(
+  engine: EngineName,
+  settings: Partial<NativeSettings> = {},
+): Promise<[NativeConnection, NativeConnection]> {
   const config = (await loadEngine(engine)).configure({
     ...(await pemFor('worker', 'w1')),
     verifiesPeer: true,
@@ -94,8 +122,9 @@ async function connected(engine: EngineName, streamsMax = 10): Promise<[NativeCo
     packetBytes: PACKET_BYTES,
     connectionWindowBytes: 100_000,
     streamWindowBytes: 100_000,
-    streamsMax,
+    streamsMax: 10,
     datagramQueueLength: 4,
+    ...settings,
   });
   const [client, server] = [config.connect(serverNameOf('worker'), randomBytes(20)), config.accept(randomBytes(20))];
   while (passOne(client, server) || passOne(server, client));
