@@ -4,11 +4,10 @@
  */
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { noticesOf } from './package/notices.mjs';
 
-const root = join(fileURLToPath(import.meta.url), '../..');
+const root = join(import.meta.dirname, '..');
 const source = join(root, 'src/dashboard/page');
 const target = join(root, 'dist/src/dashboard/page');
 

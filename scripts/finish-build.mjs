@@ -5,11 +5,10 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { ENTRIES, subpathOf } from './package/entries.mjs';
 import { stampAddon } from './stamp-addon.mjs';
 
-const root = join(fileURLToPath(import.meta.url), '../..');
+const root = join(import.meta.dirname, '..');
 const { name, type } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 
 for (const file of readdirSync(join(root, 'dist'), { recursive: true })) {

@@ -7,7 +7,7 @@ import { parseHTML } from 'linkedom';
 import { Application, TSConfigReader } from 'typedoc';
 import { ENTRIES } from '../package/entries.mjs';
 
-const root = join(fileURLToPath(import.meta.url), '../../..');
+const root = join(import.meta.dirname, '../..');
 const site = join(root, 'book/book');
 const documents = new Map();
 

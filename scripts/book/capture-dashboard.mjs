@@ -11,14 +11,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { ClusterClient, ensureNodeCertificate } from 'flotilla-rpc';
 import { jobs } from 'flotilla-rpc/jobs';
 import { TestBrowser } from '../../dist/test/process/dashboard/browser.js';
 import { Cart, Media, Search } from './dashboard-services.mjs';
 
 const FILE = 'book/src/guide/dashboard.png';
-const root = join(fileURLToPath(import.meta.url), '../../..');
+const root = join(import.meta.dirname, '../..');
 const seconds = Number(process.argv[2] ?? 300);
 if (!(seconds >= 30)) throw new Error('the charts need at least 30 seconds of load');
 

@@ -4,12 +4,12 @@
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { pathToFileURL } from 'node:url';
 import { Sandbox } from '../../dist/test/process/cli/flotilla.js';
 import { TestBrowser } from '../../dist/test/process/dashboard/browser.js';
 
 const FILE = 'book/src/guide/load-report.png';
-const root = join(fileURLToPath(import.meta.url), '../../..');
+const root = join(import.meta.dirname, '../..');
 const browser = await TestBrowser.start();
 if (browser === undefined) throw new Error('Chromium is neither on PATH nor in CHROME_PATH');
 // The nodes run with their default options.

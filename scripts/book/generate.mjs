@@ -2,10 +2,9 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { generatedFiles } from './files.mjs';
 
-const root = join(fileURLToPath(import.meta.url), '../../..');
+const root = join(import.meta.dirname, '../..');
 const { UNITS } = createRequire(import.meta.url)('../../.ci/layers/table.cjs');
 const base = await import('../../dist/src/base/index.js');
 const config = await import('../../dist/src/config/index.js');

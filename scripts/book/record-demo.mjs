@@ -4,11 +4,10 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { COLUMNS, terminalSvg } from './terminal-svg.mjs';
 
 const FILE = 'book/src/demo.svg';
-const root = join(fileURLToPath(import.meta.url), '../../..');
+const root = join(import.meta.dirname, '../..');
 // The demo redraws its progress only on a terminal.
 const asTerminal = `data:text/javascript,Object.assign(process.stdout,{isTTY:true,columns:${COLUMNS}})`;
 // In an empty folder, the demo creates its certificates and prints only a relative path.

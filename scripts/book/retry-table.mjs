@@ -20,7 +20,7 @@ function interruptedCell(failure, rulesByMode) {
   for (const [mode, { ifInterrupted }] of Object.entries(rulesByMode)) {
     if (ifInterrupted === undefined) continue;
     const text = `${wording(INTERRUPTED_STEPS, ifInterrupted.next)}; ${interruptedCost(failure, ifInterrupted)}`;
-    modesByText.set(text, [...(modesByText.get(text) ?? []), mode]);
+    modesByText.getOrInsert(text, []).push(mode);
   }
   const cells = [...modesByText].map(([text, modes]) => (modes.length === 3 ? text : `${modes.join(', ')}: ${text}`));
   return cells.join('. ');

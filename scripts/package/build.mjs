@@ -13,7 +13,7 @@ import { addCommonJs } from './common-js.mjs';
 import { fingerprint } from './fingerprint.mjs';
 import { noticesOf } from './notices.mjs';
 
-const root = join(fileURLToPath(import.meta.url), '../../..');
+const root = join(import.meta.dirname, '../..');
 const lib = join(root, 'lib');
 const source = join(root, 'dist/src');
 const { bin, dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));

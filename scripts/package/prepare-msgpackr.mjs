@@ -1,9 +1,8 @@
 /** Prepares the private copy of msgpackr that the package includes (`bundleDependencies`). */
 import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 
-const root = join(fileURLToPath(import.meta.url), '../../..');
+const root = join(import.meta.dirname, '../..');
 const folder = join(root, 'node_modules/msgpackr');
 
 // Flotilla does not load the optional addon msgpackr-extract. As a dependency, its install script makes `pnpm add` fail. Packed,

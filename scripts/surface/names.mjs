@@ -3,7 +3,7 @@ export class Names {
   #groups = new Map();
 
   constructor(entries) {
-    for (const [group, name] of entries) this.#groups.set(group, (this.#groups.get(group) ?? new Set()).add(name));
+    for (const [group, name] of entries) this.#groups.getOrInsert(group, new Set()).add(name);
   }
 
   /** Reads what `toString` writes. */

@@ -8,10 +8,7 @@ export class ActiveActors {
 
   add(actor: Activation): void {
     this.size += 1;
-    this.byCertificate.set(
-      actor.activatedBy,
-      (this.byCertificate.get(actor.activatedBy) ?? new Set<Activation>()).add(actor),
-    );
+    this.byCertificate.getOrInsertComputed(actor.activatedBy, () => new Set()).add(actor);
   }
 
   delete(actor: Activation): void {

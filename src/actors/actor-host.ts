@@ -147,7 +147,7 @@ export class ActorHost implements Attachment, ShardHost {
     const active = shard.actors.get(key);
     if (active !== undefined) return active;
     // Keys with lone surrogates would share their UTF-8 form, and so their state.
-    if (key === '' || key.length > KEY_CHARS_MAX || /\p{Cs}/u.test(key)) throw badKey(context);
+    if (key === '' || key.length > KEY_CHARS_MAX || !key.isWellFormed()) throw badKey(context);
     // No other worker can take an actor whose shard streams hold here, or that a closing shard is waiting for.
     if (this.worker.unready() !== undefined && shard.isOpen && shard.streamCount === 0) {
       this.membership?.offer(shard);

@@ -1,5 +1,5 @@
 import { existsSync, mkdirSync } from 'node:fs';
-import { enableCompileCache } from 'node:module';
+import nodeModule from 'node:module';
 import { dirname, join } from 'node:path';
 import { userCacheDirectory, whyUntrusted } from '../transport/quic/index.js';
 
@@ -17,7 +17,7 @@ export function useCompileCache(command: string | undefined): void {
     mkdirSync(dirname(directory), { recursive: true, mode: 0o755 });
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     // In a sticky directory, another user may have created it since the first check.
-    if (whyUntrusted(directory) === undefined) enableCompileCache(directory);
+    if (whyUntrusted(directory) === undefined) nodeModule.enableCompileCache(directory);
   } catch {
     // Service users often have no home directory, or a read-only one.
   }

@@ -14,9 +14,7 @@ export class Drain {
   /** The drain for the streams of a caller's connection alone. It starts when the client is no longer trusted. */
   ofConnection(user: MetadataUser & { readonly certified?: object }): Drain {
     const connection = user.certified ?? user;
-    const drain = this.connections.get(connection) ?? new Drain();
-    this.connections.set(connection, drain);
-    return drain;
+    return this.connections.getOrInsertComputed(connection, () => new Drain());
   }
 
   /** Calls `end` when the drain starts, or in a microtask if it has started. Returns a function that unregisters it. */

@@ -55,9 +55,7 @@ export type EtcdReason = keyof typeof ERRORS;
 export function etcdError(reason: EtcdReason, options?: ErrorOptions): GrpcError {
   const [status, text] = ERRORS[reason];
   if (options !== undefined) return new GrpcError(status, `etcdserver: ${text}`, options);
-  const made = plainErrors.get(reason) ?? new GrpcError(status, `etcdserver: ${text}`);
-  plainErrors.set(reason, made);
-  return made;
+  return plainErrors.getOrInsertComputed(reason, () => new GrpcError(status, `etcdserver: ${text}`));
 }
 
 const plainErrors = new Map<EtcdReason, GrpcError>();

@@ -30,8 +30,7 @@ export function implementGossip(deps: GossipHandlersDependencies): Implementatio
     if (!isTrusted(context)) throw withoutDenyList();
     const { peer } = context;
     if (limiters.size >= LIMITERS_MAX) limiters.clear();
-    const own = limiters.get(peer.fingerprint) ?? new TokenBucket(PEER_MS_PER_SECOND);
-    limiters.set(peer.fingerprint, own);
+    const own = limiters.getOrInsertComputed(peer.fingerprint, () => new TokenBucket(PEER_MS_PER_SECOND));
     // A large push puts only its sender's budget in debt, not the shared one.
     if (own.take(clock.nowMs(), costMs) && all.take(clock.nowMs(), Math.min(costMs, PEER_MS_PER_SECOND))) return;
     throw RpcError.of('OVERLOADED', 'the node has reached its rate limit for state exchanges');

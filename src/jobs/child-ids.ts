@@ -17,9 +17,8 @@ export interface ChildIds {
 export function childIdsOf(parent: JobParent | undefined, method: string): ChildIds | undefined {
   const job = parseJobHeader(parent?.headers[JOB_HEADER]);
   if (parent === undefined || !job?.stamp) return undefined;
-  const byMethod = BY_ATTEMPT.get(parent.headers) ?? new Map<string, Numbers>();
-  const numbers = byMethod.get(method) ?? { next: 0, returned: [] };
-  BY_ATTEMPT.set(parent.headers, byMethod.set(method, numbers));
+  const byMethod = BY_ATTEMPT.getOrInsertComputed(parent.headers, () => new Map());
+  const numbers = byMethod.getOrInsert(method, { next: 0, returned: [] });
   // A stamp is unique only within its method, whose name may be too long for an id.
   const prefix = `${job.stamp}-${hash('sha256', job.method).slice(0, 12)}`;
   const taken: number[] = [];

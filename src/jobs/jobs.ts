@@ -225,7 +225,7 @@ async function submitJobs(
   try {
     // A generator may change an input after it has yielded it, so each one is encoded before the next is read.
     const all = Array.from(items, ({ input, ...own }) => {
-      const job = Object.assign({}, defaults, readOptions('job', own));
+      const job = { ...defaults, ...readOptions('job', own) };
       if (matchBy === 'id' && (job.id ?? childIds) === undefined)
         throw operationError('INPUT_INVALID', "matchBy: 'id' needs an id");
       if (childIds !== undefined) job.id ??= childIds.take();

@@ -209,8 +209,10 @@ export function channelOpener(
   settings: Pick<Settings, 'transport' | 'network' | 'rpc' | 'retry' | 'reconnect' | 'compression'>,
 ): (target: ChannelTarget) => RpcChannel {
   const { endpoint, bulkEndpoint, identity, clock, random, logger } = runtime;
-  const dialer = dialers.get(endpoint) ?? new Dialer({ clock, random, backoffMsMax: settings.reconnect.maxMs });
-  dialers.set(endpoint, dialer);
+  const dialer = dialers.getOrInsertComputed(
+    endpoint,
+    () => new Dialer({ clock, random, backoffMsMax: settings.reconnect.maxMs }),
+  );
   const allCalls = { count: 0 };
   const common = { endpoint, bulkEndpoint, identity, clock, random, logger, allCalls, ...channelSettings(settings) };
   const { attemptsMax, backoff, budget } = settings.retry;

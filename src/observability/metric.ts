@@ -76,7 +76,7 @@ export function sizes(name: string, help: string, all: readonly LabelledLatency[
 }
 
 function bucket(labels: LabelledLatency['labels'], le: string, value: number): Sample {
-  return { labels: Object.assign({}, labels, { le }), value, part: 'bucket' };
+  return { labels: { ...labels, le }, value, part: 'bucket' };
 }
 
 const SIZE_BOUNDS = [1, 3, 7, 15, 31, 63, 127, 255, 511, 1_023, 4_095, 16_383];

@@ -24,5 +24,5 @@ export function printableReason(text: string): string {
   const charsMax = LIMITS.unreadyReasonCharsMax;
   const escaped = escapeText(text.slice(0, charsMax + 1));
   const clipped = escaped.length > charsMax ? `${escaped.slice(0, charsMax - 1)}…` : escaped;
-  return clipped.replaceAll(/\p{Cs}/gu, '\ufffd');
+  return clipped.toWellFormed();
 }

@@ -123,9 +123,7 @@ class BoundedOutput {
 }
 
 function outputOf(stream: StandardStream): BoundedOutput {
-  const output = outputs.get(stream) ?? new BoundedOutput(stream);
-  outputs.set(stream, output);
-  return output;
+  return outputs.getOrInsertComputed(stream, () => new BoundedOutput(stream));
 }
 
 /** A thread's streams have no descriptor, and the Windows console takes no UTF-8 from one. */

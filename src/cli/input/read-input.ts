@@ -1,3 +1,4 @@
+/// <reference lib="esnext.array" />
 import { createReadStream } from 'node:fs';
 import { Readable } from 'node:stream';
 import { messageOf } from '../../base/index.js';
@@ -7,8 +8,7 @@ import { UsageError } from '../failure.js';
 /** Parses the JSON argument of a command. The argument `-` stands for standard input. */
 export async function readJson(text: string): Promise<unknown> {
   const { input, name } = sourceOf(text);
-  const lines: string[] = [];
-  for await (const line of readLines(input, name)) lines.push(line);
+  const lines = await Array.fromAsync(readLines(input, name));
   return parseJson(lines.join('\n'), name);
 }
 
@@ -105,7 +105,7 @@ function checkLossless(json: string, at: (index: number) => string): void {
 /** @param fields the field names seen so far in the enclosing object, if the string is a field name */
 function stringProblem(token: string, fields: Set<string> | undefined): string | undefined {
   const text: string = token.includes('\\') ? JSON.parse(token) : token.slice(1, -1);
-  if (/\p{Surrogate}/u.test(text)) return 'has a string with an unpaired surrogate, which UTF-8 cannot represent';
+  if (!text.isWellFormed()) return 'has a string with an unpaired surrogate, which UTF-8 cannot represent';
   if (fields?.has(text) === true) return `has the field ${token} twice in one object; remove one`;
   fields?.add(text);
   return undefined;

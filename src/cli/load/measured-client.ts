@@ -71,14 +71,12 @@ export class MeasuredClient {
 
   private recordOf(name: string): MethodRecord {
     const key = this.methods.has(name) || this.methods.size < METHODS_MAX ? name : OTHER_METHODS;
-    const record = this.methods.get(key) ?? new MethodRecord(this.period);
-    this.methods.set(key, record);
-    return record;
+    return this.methods.getOrInsertComputed(key, () => new MethodRecord(this.period));
   }
 
   private withFilter(options: ClusterCallOptions | undefined): ClusterCallOptions | undefined {
     const { filter } = this.defaults;
-    return filter === undefined || options?.filter !== undefined ? options : Object.assign({}, options, { filter });
+    return filter === undefined || options?.filter !== undefined ? options : { ...options, filter };
   }
 
   /** Starts a stream of replies that the end of the test can stop. */
@@ -90,7 +88,7 @@ export class MeasuredClient {
     const stream = this.open(method);
     const { signal, unlink } = linkSignals(options?.signal ?? undefined, stream.stopped);
     const timeoutMs = options?.timeoutMs ?? this.defaults.streamTimeoutMs;
-    const replies = start(stream, Object.assign({}, this.withFilter(options), { timeoutMs, signal }));
+    const replies = start(stream, { ...this.withFilter(options), timeoutMs, signal });
     return measuredReplies(stream, replies, unlink);
   }
 }

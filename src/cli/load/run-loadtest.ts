@@ -44,8 +44,7 @@ export async function runLoadtest(method: string, flags: LoadFlags): Promise<num
 
 async function readInputs({ input, inputFile }: LoadFlags): Promise<unknown[] | undefined> {
   if (inputFile === undefined) return input === undefined ? undefined : [await readJson(input)];
-  const inputs: unknown[] = [];
-  for await (const { value } of readJsonLinesFile(inputFile)) inputs.push(value);
+  const inputs = await Array.fromAsync(readJsonLinesFile(inputFile), ({ value }) => value);
   if (inputs.length === 0) throw new UsageError(`${inputFile} is empty; it must have one JSON value on each line`);
   if (inputs.length === 1 && Array.isArray(inputs[0])) {
     printError(`flotilla: ${inputFile} has one line, so each call gets the whole array; \`jq -c '.[]'\` splits it`);

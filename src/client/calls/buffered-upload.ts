@@ -63,7 +63,7 @@ export class BufferedUpload {
       return await send({
         method,
         input: withMessages(input, buffered),
-        options: options.timeoutMs === undefined ? options : Object.assign({}, options, remaining),
+        options: options.timeoutMs === undefined ? options : { ...options, ...remaining },
       });
     } finally {
       this.release();

@@ -22,8 +22,7 @@ export class StreamDuration {
     const { clock, streamCalls } = this.env;
     const { name } = this.request.method;
     const { priority = 'data' } = this.request.options;
-    const calls = streamCalls.get(name) ?? new MethodCalls(name);
-    streamCalls.set(name, calls);
+    const calls = streamCalls.getOrInsertComputed(name, () => new MethodCalls(name));
     const durationMs = clock.nowMs() - this.startedAtMs;
     if (error === undefined) calls.succeeded(priority, durationMs);
     else calls.failed(priority, error, durationMs);

@@ -68,7 +68,7 @@ function profileText(option: keyof GossipProfileValues): string {
   const profilesByValue = new Map<string, string[]>();
   for (const [profile, values] of Object.entries(GOSSIP_PROFILES)) {
     const value = String(values[option]);
-    profilesByValue.set(value, [...(profilesByValue.get(value) ?? []), profile]);
+    profilesByValue.getOrInsert(value, []).push(profile);
   }
   const [first = ''] = profilesByValue.keys();
   if (profilesByValue.size === 1) return first;

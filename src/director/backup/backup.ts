@@ -173,9 +173,7 @@ export async function* inParts(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
 }
 
 async function bytesOf(source: BackupSource, from: number, to: number): Promise<Buffer> {
-  const parts: Uint8Array[] = [];
-  for await (const part of source.read(from, to)) parts.push(Buffer.from(part));
-  return Buffer.concat(parts);
+  return Buffer.concat(await Array.fromAsync(source.read(from, to), (part) => Buffer.from(part)));
 }
 
 /**

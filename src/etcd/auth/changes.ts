@@ -113,7 +113,7 @@ function checkNew({ users, roles }: EtcdAccounts, name: string): void {
 }
 
 export function isStorableName(name: string): boolean {
-  return Buffer.byteLength(name) <= NAME_BYTES_MAX && !/\p{Surrogate}/u.test(name);
+  return Buffer.byteLength(name) <= NAME_BYTES_MAX && name.isWellFormed();
 }
 
 function limitError(limit: string): GrpcError {

@@ -3,6 +3,7 @@
  * tag, such as `{ "$bigint": "1" }`. A user's object that looks like that is wrapped in `$object`, so no key is
  * reserved.
  */
+/// <reference lib="esnext.typedarrays" />
 import { BROWSER_LIMITS } from '../../base/browser-limits.js';
 import { rejectCollidingKeys } from '../../base/hash-flooding.js';
 import { typeOf } from '../../base/realms.js';
@@ -37,10 +38,10 @@ function toJsonValue(value: unknown, convert: Convert): unknown {
   if (typeof value === 'number') return Number.isFinite(value) ? value : { $number: String(value) };
   if (typeof value !== 'object') throw new TypeError(`a ${typeof value} cannot be sent`);
   const type = typeOf(value);
-  if (type === 'Uint8Array') return { $bytes: toBase64(value as Uint8Array) };
+  if (type === 'Uint8Array') return { $bytes: (value as Uint8Array).toBase64() };
   if (ArrayBuffer.isView(value) && TYPED_ARRAY.test(`$${type}`)) {
     const { buffer, byteOffset, byteLength } = value;
-    return { [`$${type}`]: toBase64(new Uint8Array(buffer, byteOffset, byteLength)) };
+    return { [`$${type}`]: new Uint8Array(buffer, byteOffset, byteLength).toBase64() };
   }
   if (type === 'Date') return { $date: (value as Date).toISOString() };
   return toJsonContainer(value, type, convert);
@@ -106,9 +107,8 @@ function fromJsonValue(json: unknown, convert: Convert): unknown {
 function fromText(tag: string, text: string): unknown {
   if (tag === '$bytes') return fromBase64(text);
   if (TYPED_ARRAY.test(tag)) {
-    // Not every runtime has `Float16Array`.
-    const TypedArray: Float32ArrayConstructor | undefined = Reflect.get(globalThis, tag.slice(1));
-    return TypedArray && new TypedArray(fromBase64(text).buffer);
+    const TypedArray: Float32ArrayConstructor = Reflect.get(globalThis, tag.slice(1));
+    return new TypedArray(fromBase64(text).buffer);
   }
   // Parsing takes quadratic time, and messages hold 64 bits at most.
   if (tag === '$bigint' && /^-?\d{1,20}$/.test(text)) return bigintOf(text);
@@ -170,24 +170,12 @@ function convertFields(entries: Entries, convert: Convert): object {
   return objectOf(entries.map(([key, item]) => [key, convert(item, key)]));
 }
 
-function toBase64(bytes: Uint8Array): string {
-  let text = '';
-  for (let at = 0; at < bytes.length; at += ARGUMENTS_MAX) {
-    text += Reflect.apply(String.fromCharCode, undefined, bytes.subarray(at, at + ARGUMENTS_MAX));
-  }
-  return btoa(text);
-}
-
 function fromBase64(base64: string): Uint8Array<ArrayBuffer> {
   if (!/^[A-Za-z\d+/]*={0,2}$/.test(base64)) throw new TypeError('the value is not base64');
-  const text = atob(base64);
-  const bytes = new Uint8Array(text.length);
-  for (let at = 0; at < text.length; at++) bytes[at] = text.charCodeAt(at);
-  return bytes;
+  return Uint8Array.fromBase64(base64);
 }
 
 const TAG = /^\$(?:bytes|date|bigint|number|undefined|set|map|object)$/;
 const TYPED_ARRAY = /^\$(?:Int8|Uint8Clamped|(?:Int|Uint|Float)(?:16|32)|(?:Float|BigInt|BigUint)64)Array$/;
 /** Captures 3 digits of the fraction, because V8 misreads one of more than 9 digits that begins with 0. */
 const DATE = /^([-+]?\d+(?:-\d\d(?:-(\d\d))?)?)[T ]([\d:]+)(?:(\.\d{1,3})\d*)?(?:Z|([-+]\d\d)(?::?(\d\d))?)$/i;
-const ARGUMENTS_MAX = 8_192;

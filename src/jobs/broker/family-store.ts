@@ -179,7 +179,7 @@ export class FamilyStore {
   }
 
   private addShare(job: JobEntry, sharer: Sharer, share: Share): void {
-    this.shares.set(job, (this.shares.get(job) ?? new Map<Sharer, Share>()).set(sharer, share));
+    this.shares.getOrInsertComputed(job, () => new Map()).set(sharer, share);
     this.jobs.charge(job, share.account, share.bytes);
     if (typeof sharer !== 'string') this.jobs.children.link(sharer, job);
   }

@@ -161,9 +161,8 @@ export class UsualPermissions {
     const submitter = submitterOf(record);
     this.successes.add(submitter, by);
     if (record.permissions !== undefined) {
-      const checks = this.checks.get(submitter) ?? new Tally();
+      const checks = this.checks.getOrInsertComputed(submitter, () => new Tally());
       for (const permission of record.permissions) checks.add(permission, by);
-      this.checks.set(submitter, checks);
     }
     if (by === -1 && this.successes.of(submitter) === 0) this.checks.delete(submitter);
   }

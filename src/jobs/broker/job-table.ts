@@ -230,8 +230,7 @@ export class JobTable {
   /** Calls `listener` when one of the jobs ends or has progress. Returns a function that removes it. */
   listen(entries: readonly JobEntry[], listener: (entry: JobEntry) => void): () => void {
     const { listeners } = this;
-    for (const entry of entries)
-      listeners.set(entry, (listeners.get(entry) ?? new Set<typeof listener>()).add(listener));
+    for (const entry of entries) listeners.getOrInsertComputed(entry, () => new Set()).add(listener);
     return () => {
       for (const entry of entries) {
         const own = listeners.get(entry);

@@ -102,8 +102,7 @@ export class Journal {
     const [key] = write;
     const { values, groups } = this.next;
     if (values.size === 0 && this.current === undefined) queueMicrotask(() => void this.flush());
-    const group = groups.get(key) ?? [];
-    groups.set(key, group);
+    const group = groups.getOrInsertComputed(key, () => []);
     for (const [each, value] of [write, ...companions]) {
       // A transaction may name a key only once.
       if (!values.has(each)) group.push(each);

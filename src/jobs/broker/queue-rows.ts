@@ -37,9 +37,7 @@ function* groupsOf(counts: JobCounts): Generator<Pick<QueueRow, 'tags' | 'certif
 function runningByMethod({ running }: Claims): Map<string, JobCounts> {
   const byMethod = new Map<string, JobCounts>();
   for (const { entry, record } of running.values()) {
-    const counts = byMethod.get(entry.method) ?? new JobCounts();
-    counts.add(record, 1);
-    byMethod.set(entry.method, counts);
+    byMethod.getOrInsertComputed(entry.method, () => new JobCounts()).add(record, 1);
   }
   return byMethod;
 }

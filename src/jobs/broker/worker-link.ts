@@ -108,8 +108,7 @@ export class WorkerLink {
   setParent(claim: Claim, isParent: boolean): void {
     claim.isParent = isParent;
     const { entry, record, slots } = claim;
-    const lentSlots = this.lentSlotsByMethod.get(entry.method) ?? new LentSlots();
-    this.lentSlotsByMethod.set(entry.method, lentSlots);
+    const lentSlots = this.lentSlotsByMethod.getOrInsertComputed(entry.method, () => new LentSlots());
     lentSlots.add(depthOf(record), isParent ? slots : -slots);
     this.lentClaims.add(depthOf(record), isParent ? 1 : -1);
     if (isParent) this.parents.add(claim.token);

@@ -31,9 +31,10 @@ export class WorkerLinks {
 
   /** Returns the link with this name, which is created if necessary. */
   open(name: string, worker: NodeId): WorkerLink {
-    const link = this.byName.get(name) ?? new WorkerLink(name, this.uniqueName(), worker, this.deps.clock.nowMs());
-    this.byName.set(name, link);
-    return link;
+    return this.byName.getOrInsertComputed(
+      name,
+      () => new WorkerLink(name, this.uniqueName(), worker, this.deps.clock.nowMs()),
+    );
   }
 
   /** @throws RpcError `STARTING` for a worker that is neither registered nor known */

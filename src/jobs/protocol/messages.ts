@@ -379,9 +379,7 @@ export function idConflict({ method, id }: JobRef, difference: string, isOwn = f
 
 /** Truncates text, and keeps it well-formed. */
 export function clip(text: string, charsMax: number): string {
-  return String(text)
-    .slice(0, charsMax)
-    .replaceAll(/\p{Cs}/gu, '\ufffd');
+  return String(text).slice(0, charsMax).toWellFormed();
 }
 
 /** How long the leader holds a long poll. */

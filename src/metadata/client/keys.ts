@@ -33,5 +33,5 @@ export function checkedKey(key: string): string {
 
 /** Strings with lone surrogates would share their UTF-8 form, and so their entry. */
 function isText(value: unknown): value is string {
-  return typeof value === 'string' && !/\p{Cs}/u.test(value);
+  return typeof value === 'string' && value.isWellFormed();
 }

@@ -244,9 +244,7 @@ export class WatchHub {
       this.rangesByLastByte[watch.lastByte] = (this.rangesByLastByte[watch.lastByte] ?? 0) + 1;
       if (watch.lastByte > this.lastRangeByte) this.lastRangeByte = watch.lastByte;
     } else {
-      const watches = this.byKey.get(options.range.from) ?? new Set();
-      watches.add(watch);
-      this.byKey.set(options.range.from, watches);
+      this.byKey.getOrInsertComputed(options.range.from, () => new Set()).add(watch);
       if (watch.lastByte > this.lastKeyByte) this.lastKeyByte = watch.lastByte;
     }
     return watch;

@@ -120,7 +120,7 @@ function returnedBy(
 function costOf(op: RangeOp, machine: Pick<KvMachine, 'range'>, itemBytes: number): number {
   const limit = op.limit === 0 ? ITEMS_MAX : Math.min(op.limit, ITEMS_MAX);
   try {
-    const { items, more } = machine.range(Object.assign({}, op, { limit, countsAll: false }));
+    const { items, more } = machine.range({ ...op, limit, countsAll: false });
     if (more && items.length === ITEMS_MAX) return itemBytes === 0 ? LIMITS.kvReplyBytesMax : READ_COST_MAX;
     return items.reduce((sum, { key, value }) => sum + key.length + value.length + itemBytes, 0);
   } catch {

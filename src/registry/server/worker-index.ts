@@ -15,9 +15,7 @@ export class WorkerIndex {
 
   add(worker: LeasedWorker): void {
     const key = this.keyOf(worker);
-    const workers = this.workersByKey.get(key) ?? new Set();
-    workers.add(worker);
-    this.workersByKey.set(key, workers);
+    this.workersByKey.getOrInsertComputed(key, () => new Set()).add(worker);
   }
 
   delete(worker: LeasedWorker): void {

@@ -54,7 +54,7 @@ export function withQueueBudget<Options extends CallOptions | undefined>(
 ): Options {
   const limitMs = options?.queueTimeoutMs ?? definition.queueTimeoutMs;
   if (limitMs === undefined || options?.queueBudget !== undefined) return options;
-  return Object.assign({}, options, { queueBudget: new QueueBudget(name, limitMs, clock.nowMs()) });
+  return { ...options, queueBudget: new QueueBudget(name, limitMs, clock.nowMs()) };
 }
 
 /** Binds the callback to the caller's async context. It is called from a socket's, which all calls share. */

@@ -43,7 +43,7 @@ export function ownStream<Options extends CallOptions>(
   const messages = hasStreamInput(kind) ? messagesOf(input) : undefined;
   if (isReopenable(messages) && !(messages instanceof CheckedReopenable)) {
     const checked = withMessages(input, new CheckedReopenable(messages));
-    return ownStream(caller, Object.assign({}, request, { input: checked }), start);
+    return ownStream(caller, { ...request, input: checked }, start);
   }
   if (isBareBytes(messages)) return failedCall(kind, operationError('INPUT_INVALID', BARE_BYTES));
   const ownsInput = needsOwner(messages);
@@ -53,7 +53,7 @@ export function ownStream<Options extends CallOptions>(
   let owned: ClientRequest<Options>;
   try {
     const ownedInput = ownsInput ? withMessages(input, owner.takeInput(messagesOf(input))) : input;
-    owned = Object.assign({}, request, { input: ownedInput, options: owner.begin(request, caller) });
+    owned = { ...request, input: ownedInput, options: owner.begin(request, caller) };
   } catch (error) {
     owner.end();
     return failedCall(kind, error);

@@ -4,7 +4,7 @@ import type { CallOptions } from '../caller.js';
 /** Gives an upload without a `timeoutMs` the default timeout as its `stallMs`, so that it may take as long as it makes progress. */
 export function withStallLimit<Options extends CallOptions>(options: Options, defaultTimeoutMs: number): Options {
   const isLimited = options.timeoutMs === undefined && defaultTimeoutMs > 0;
-  return isLimited ? Object.assign({}, options, { stallMs: defaultTimeoutMs }) : options;
+  return isLimited ? { ...options, stallMs: defaultTimeoutMs } : options;
 }
 
 /** Returns the timer that ends an upload after its `stallMs`, if it has one. Restart it at each sign of progress. */

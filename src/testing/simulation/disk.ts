@@ -122,9 +122,7 @@ export class SimulatedDisk {
   }
 
   private names(name: string): Directory {
-    const known = this.directories.get(name) ?? new Directory();
-    this.directories.set(name, known);
-    return known;
+    return this.directories.getOrInsertComputed(name, () => new Directory());
   }
 }
 

@@ -96,8 +96,7 @@ export class MemoryNetwork {
     const delayMs = (bytes?: number): number => latencyMs + extraDelayMs(from, to, bytes);
     const path = new MemoryPath({ clock: this.clock, defer: this.defer, delayMs, resendDelayMs });
     const name = pathName(from, to);
-    const others = this.paths.get(name) ?? new Set();
-    this.paths.set(name, others.add(path));
+    this.paths.getOrInsertComputed(name, () => new Set()).add(path);
     if (this.cuts.has(name)) path.hold();
     return path;
   }

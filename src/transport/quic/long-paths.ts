@@ -2,9 +2,7 @@ import type { Clock } from '../../base/index.js';
 
 /** Returns the record of the process that uses this clock. All its sockets share it. */
 export function longPathsOf(clock: Clock): LongPaths {
-  const paths = records.get(clock) ?? new LongPaths();
-  records.set(clock, paths);
-  return paths;
+  return records.getOrInsertComputed(clock, () => new LongPaths());
 }
 
 /**

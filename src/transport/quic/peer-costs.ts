@@ -166,9 +166,7 @@ class CpuTime {
 
 /** All nodes in a thread share the samples, which would be identical anyway. */
 function cpuTimeOf(clock: Clock): CpuTime {
-  const time = cpuTimes.get(clock) ?? new CpuTime(cpuUse);
-  cpuTimes.set(clock, time);
-  return time;
+  return cpuTimes.getOrInsertComputed(clock, () => new CpuTime(cpuUse));
 }
 
 const cpuTimes = new WeakMap<Clock, CpuTime>();

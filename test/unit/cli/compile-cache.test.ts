@@ -7,7 +7,7 @@ import { temporaryDirectory } from '../../support/certs.js';
 
 describe("the command's compile cache", () => {
   const { env } = process;
-  const original: unknown = Reflect.get(nodeModule, 'enableCompileCache');
+  const original = nodeModule.enableCompileCache;
   let cache: string;
   let enabled: string[];
 

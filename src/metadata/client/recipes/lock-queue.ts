@@ -50,11 +50,10 @@ export class LockQueue {
     signal?: AbortSignal,
     needs: readonly string[] = OBSERVE_PERMISSIONS,
   ): Promise<{ readonly entries: readonly MetadataEntry[]; readonly revision: number }> {
-    const entries: MetadataEntry[] = [];
     const { revision } = await this.metadata
       .range({ prefix: this.prefix }, { limit: 1, signal })
       .catch(this.explain(needs));
-    for await (const entry of this.metadata.entries({ prefix: this.prefix }, { revision, signal })) entries.push(entry);
+    const entries = await Array.fromAsync(this.metadata.entries({ prefix: this.prefix }, { revision, signal }));
     entries.sort((a, b) => a.createRevision - b.createRevision);
     return { entries, revision };
   }

@@ -209,8 +209,6 @@ describe('the binary of the addon', () => {
         const client = await support.endpoint('client', 'c1', { transport });
         const connection = await support.connect(client, server).open();
         const answer = await support.echo(connection, server.engine);
-        // Node.js 20 aborts if a thread is terminated while node:dgram receives. The connections stay open.
-        if (workerData !== 'ends') await Promise.all([server.socket.close(), client.socket.close()]);
         parentPort.postMessage(answer);
         if (workerData === 'ends') return support.closeEndpoints();
         for (;;) connection.native.timeout();

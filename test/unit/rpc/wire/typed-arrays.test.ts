@@ -19,12 +19,13 @@ describe('typed arrays in messages', () => {
     Float64Array,
     BigInt64Array,
     BigUint64Array,
+    globalThis.Float16Array,
   ];
 
   it('arrive as what they were, and a view without the rest of its buffer', () => {
     const { buffer } = new Uint8Array(80_000).map((_, at) => at);
     for (const [at, Type] of types.entries()) {
-      expect(encode(new Type(buffer, 0, 0))).to.equal(`d41${at}00c400`);
+      expect(encode(new Type(buffer, 0, 0))).to.equal(`d41${at.toString(16)}00c400`);
       for (const length of [0, 3, 9_000]) {
         const view = new Type(buffer, 8, length);
         const [received] = decode(encode([view])) as [typeof view];
