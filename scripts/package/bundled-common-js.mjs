@@ -25,7 +25,7 @@ const importedBuiltins = {
       contents: `module.exports = require('${path}').default;`,
     }));
     bundler.onLoad({ filter: /./, namespace: 'imported' }, ({ path }) => ({
-      contents: `export { default } from 'node:${path}';`,
+      contents: `export { default } from 'node:${path.replace(/^node:/, '')}';`,
     }));
   },
 };
