@@ -11,7 +11,7 @@ import { INSTALL_TIMEOUT_MS, locked, read } from './installation.js';
 import { Project, removeProjects } from './project.js';
 import { makeSources } from './sources.js';
 
-const PACKAGES = ['next@16.5.3', 'react@19.2.0', 'react-dom@19.2.0', 'typescript@5.9.3', '@types/react@19.2.2'];
+const PACKAGES = ['next@16.5.3', 'react@19.3.1', 'react-dom@19.3.1', 'typescript@7.1.2', '@types/react@19.3.5'];
 const NO_TELEMETRY = { NEXT_TELEMETRY_DISABLED: '1' };
 /** Without `agentUpgrade: false`, Next.js would ask npm for its latest version. */
 const EXTRA_CONFIG = "output: 'standalone', experimental: { agentUpgrade: false },";

@@ -16,7 +16,7 @@ import { type Command, Project, removeProjects } from './project.js';
 import { makeSources, type Sources } from './sources.js';
 import { unnameableTypes } from './unnameable-types.js';
 
-const TOOLS = ['pnpm@12.26.0', 'yarn@1.22.22', '@yarnpkg/cli-dist@4.18.1'];
+const TOOLS = ['pnpm@12.31.0', 'yarn@1.22.22', '@yarnpkg/cli-dist@4.19.0'];
 
 describe('the package works after an installation with', function () {
   this.timeout(INSTALL_TIMEOUT_MS);
