@@ -23,9 +23,16 @@ const stamp = join(root, 'dist/lib.sha256');
 const stamped = ['dist/src', 'scripts/package', 'package.json', 'package-lock.json', 'src/index.ts', 'lib'];
 // The installed versions of the bundled packages may lag behind the lockfile.
 stamped.push(
-  ...['koffi', 'protobufjs', 'denque', 'sonic-boom', '@matrixai/quic', 'valibot', 'fastest-levenshtein'].map(
-    (name) => `node_modules/${name}/package.json`,
-  ),
+  ...[
+    'koffi',
+    'protobufjs',
+    'denque',
+    'sonic-boom',
+    '@matrixai/quic',
+    '@peculiar/x509',
+    'valibot',
+    'fastest-levenshtein',
+  ].map((name) => `node_modules/${name}/package.json`),
 );
 // The commit is read at run time, so a new one needs no new bundles.
 const state = () => `${process.version} ${fingerprint(root, stamped, 'commit.txt')}`;
@@ -41,11 +48,11 @@ const types = new Worker(new URL('./types.mjs', import.meta.url), { workerData: 
 const typesWritten = once(types, 'exit');
 const modules = await bundle(root, Object.keys(dependencies));
 types.postMessage(new Map(modules.filter(({ isEntry }) => isEntry).map(({ name, exports }) => [name, exports])));
-const commonJs = await addCommonJs(root);
+const commonJsInputs = await addCommonJs(root);
 await typesWritten;
 
-const inputs = [...modules, ...commonJs].flatMap(({ moduleIds }) => moduleIds);
-inputs.push(...COMMON_JS_FILES);
+const inputs = modules.flatMap(({ moduleIds }) => moduleIds);
+inputs.push(...commonJsInputs, ...COMMON_JS_FILES);
 // The declarations include this package's types.
 inputs.push(fileURLToPath(import.meta.resolve('@standard-schema/spec')));
 writeFileSync(join(lib, 'LICENSES.txt'), `${noticesOf(inputs)}\n`);

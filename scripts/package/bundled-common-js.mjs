@@ -56,6 +56,8 @@ async function convert(name) {
     format: 'esm',
     platform: 'node',
     plugins: [importedBuiltins],
+    // Every client loads two of them.
+    minifyIdentifiers: true,
     metafile: true,
     write: false,
   });

@@ -1,5 +1,6 @@
 import { realpathSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
+import { build } from 'esbuild';
 import { rollup } from 'rollup';
 import { ENTRIES } from './entries.mjs';
 
@@ -7,7 +8,7 @@ import { ENTRIES } from './entries.mjs';
  * Adds a CommonJS copy of the library to `lib`, for module loaders that cannot load ES modules, above all Jest. Node.js itself does
  * not load it: through the condition `module-sync` its `require` gets the ES modules, so that a process has one class of each name.
  *
- * @returns Rollup's descriptions of the files
+ * @returns the absolute paths of the files that the copy includes
  */
 export async function addCommonJs(root) {
   const dir = join(root, 'lib');
@@ -25,11 +26,29 @@ export async function addCommonJs(root) {
     format: 'cjs',
     entryFileNames: '[name].cjs',
     chunkFileNames: 'part-[hash].cjs',
-    paths: { '#msgpackr': 'msgpackr/index-no-eval' },
+    paths: { '#msgpackr': 'msgpackr/index-no-eval', [X509]: './x509.cjs' },
     generatedCode: 'es2015',
     dynamicImportInCjs: false,
   });
-  return output;
+  return [...output.flatMap(({ moduleIds }) => moduleIds), ...(await addX509(root))];
+}
+
+const X509 = '@peculiar/x509';
+
+/** The X.509 library has only ES modules, so the copy loads it from a bundle. Returns the paths of that bundle's inputs. */
+async function addX509(root) {
+  const { metafile } = await build({
+    absWorkingDir: root,
+    entryPoints: [X509],
+    outfile: 'lib/x509.cjs',
+    bundle: true,
+    format: 'cjs',
+    platform: 'node',
+    minifyWhitespace: true,
+    lineLimit: 120,
+    metafile: true,
+  });
+  return Object.keys(metafile.inputs).map((file) => join(root, file));
 }
 
 const keepCommonJs = {
