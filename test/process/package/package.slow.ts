@@ -132,6 +132,7 @@ describe('the npm package', () => {
       'fastest-levenshtein',
       'koffi',
       'protobufjs',
+      'sonic-boom',
       'valibot',
     ]);
     const imported = readdirSync(join(ROOT, PAGE), { recursive: true, encoding: 'utf8' })
@@ -140,8 +141,8 @@ describe('the npm package', () => {
       .map(([, name = '']) => name);
     expect(imported).to.include('preact');
     const expected = {
-      // The CommonJS copy has the loader of the QUIC package, and no source maps.
-      'lib/LICENSES.txt': [...mapped, '@matrixai/quic'],
+      // The CommonJS copy has the loader of the QUIC package and the X.509 library, and no source maps.
+      'lib/LICENSES.txt': [...mapped, '@matrixai/quic', '@peculiar/x509', 'tsyringe'],
       'lib/page/page.js': imported,
       'lib/page/page.css': ['uplot'],
     };
@@ -204,9 +205,7 @@ describe('the npm package', () => {
   it('works in the default setup of Vitest', async () => {
     const test = `test('calls', async () => {${BODY.replace(/console.log(.*);/, "expect$1.toBe('hello');")}}, 120000);`;
     installed.write('calls.spec.mjs', `import ${NAMES} from 'flotilla-rpc';${test}`);
-    const vitest = join(ROOT, 'node_modules/vitest/vitest.mjs');
-    const report = JSON.parse(await installed.node(vitest, 'run', '--globals', '--reporter=json', 'calls.spec'));
-    expect(report).to.include({ numPassedTests: 1, success: true });
+    expect(await installed.vitest(['calls.spec'])).to.include({ numPassedTests: 1, success: true });
   });
 
   it('has a client for browsers that a bundler resolves without Node.js, and that calls its gateway', async () => {

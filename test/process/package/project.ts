@@ -1,6 +1,6 @@
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { delimiter, join, relative } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -50,6 +50,18 @@ export class Project {
 
   node(...args: readonly string[]): Promise<string> {
     return this.run(process.execPath, ...args);
+  }
+
+  /** Runs the checkout's Vitest, and resolves to its report. */
+  async vitest(args: string[], nodeFlags: string[] = []): Promise<{ numPassedTests: number; success: boolean }> {
+    const report = join(this.folder, 'vitest-report.json');
+    const flags = ['--globals', '--reporter=json', `--outputFile=${report}`];
+    await this.node(...nodeFlags, join(ROOT, 'node_modules/vitest/vitest.mjs'), 'run', ...flags, ...args).catch(
+      (error) => {
+        throw new Error(`${error.message}\n${existsSync(report) ? readFileSync(report, 'utf8') : ''}`);
+      },
+    );
+    return JSON.parse(readFileSync(report, 'utf8'));
   }
 
   /** Starts `flotilla up`, and resolves to what `flotilla call` prints for a built-in method. */

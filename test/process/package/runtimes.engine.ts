@@ -42,8 +42,7 @@ describe('the package with the addon', () => {
         expect([isMainThread, ...log.mock.calls.flat()]).toEqual([false, 3, 4]);
       }, 120000);`;
     for (const name of ['first', 'second', 'third']) project.write(`${name}.test.mjs`, test);
-    const flags = ['--globals', '--pool=threads', '--minWorkers=2', '--maxWorkers=2', '--reporter=json', '--no-cache'];
-    const report = JSON.parse(await project.node(join(ROOT, 'node_modules/vitest/vitest.mjs'), 'run', ...flags));
+    const report = await project.vitest(['--pool=threads', '--maxWorkers=2', '--no-cache']);
     expect(report).to.include({ numPassedTests: 3, success: true });
   });
 });

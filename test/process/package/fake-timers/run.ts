@@ -10,7 +10,7 @@ import type { Project } from '../project.js';
  */
 export async function passedWithFakeTimers(
   project: Project,
-  runner: keyof typeof RUNNERS,
+  runner: keyof typeof RUNNERS | 'vitest',
   from: 'import' | 'start' | 'call',
   protocol: 'quic' | 'tcp',
 ): Promise<number> {
@@ -19,7 +19,9 @@ export async function passedWithFakeTimers(
     'fake-env.cjs',
     `Object.assign(process.env, { FAKE_FROM: '${from}', FLOTILLA_PROTOCOL: '${protocol}' });`,
   );
-  const output = await project.node('--require=./fake-env.cjs', ...RUNNERS[runner]);
+  const preload = '--require=./fake-env.cjs';
+  if (runner === 'vitest') return (await project.vitest(['with-vitest', TIMEOUT], [preload])).numPassedTests;
+  const output = await project.node(preload, ...RUNNERS[runner]);
   return Number(/(?:"numPassedTests":|# pass )(\d+)/.exec(output)?.[1]);
 }
 
@@ -34,6 +36,5 @@ const RUNNERS = {
     '--transform={}',
     TIMEOUT,
   ],
-  vitest: [join(ROOT, 'node_modules/vitest/vitest.mjs'), 'run', 'with-vitest', '--globals', '--reporter=json', TIMEOUT],
   'node:test': ['--test-reporter=tap', 'fake-timers/with-node.cjs'],
 };
