@@ -19,7 +19,7 @@ describe('typed arrays in messages', () => {
     Float64Array,
     BigInt64Array,
     BigUint64Array,
-    globalThis.Float16Array,
+    Float16Array,
   ];
 
   it('arrive as what they were, and a view without the rest of its buffer', () => {
