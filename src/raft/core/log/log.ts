@@ -77,7 +77,7 @@ export class RaftLog {
 
   append(entry: LogEntry): void {
     assert(entry.index === this.lastIndex + 1, 'an entry that follows the last one');
-    this.entries.push(entry);
+    this.entries.push(withOwnData(entry));
     this.bytes += entry.data.length;
   }
 
@@ -180,6 +180,13 @@ export class RaftLog {
     this.applied = base.index;
     this.committed = maxIndex(this.committed, base.index);
   }
+}
+
+/** A view keeps its whole buffer alive, and a small `Buffer` is a view of a pool of 64 KiB. The log keeps entries for long. */
+function withOwnData(entry: LogEntry): LogEntry {
+  const { data } = entry;
+  if (data.buffer.byteLength <= 2 * data.length) return entry;
+  return { ...entry, data: Buffer.from(new Uint8Array(data).buffer) };
 }
 
 const NO_ENTRIES: readonly LogEntry[] = [];

@@ -51,6 +51,16 @@ describe('raft quorums', () => {
 });
 
 describe('the raft log', () => {
+  it('keeps no pool alive for a small entry, and does not copy an entry that fills its buffer', () => {
+    const log = new RaftLog(position(0, 0));
+    const [pooled, whole] = [Buffer.from('small'), Buffer.alloc(100_000)];
+    log.append({ ...entry(1, 1), data: pooled });
+    log.append({ ...entry(2, 1), data: whole });
+    const [first, second] = log.slice(logIndex(1), logIndex(2), Number.POSITIVE_INFINITY);
+    expect([first?.data, first?.data.buffer.byteLength]).to.deep.equal([pooled, pooled.length]);
+    expect(second?.data).to.equal(whole);
+  });
+
   function log(...terms: number[]): RaftLog {
     const made = new RaftLog(position(0, 0));
     for (const [at, of] of terms.entries()) made.append(entry(at + 1, of, 'xx'));
