@@ -43,7 +43,7 @@ class BoundedOutput {
   private readonly buffer: InstanceType<typeof sonicBoom.SonicBoom>;
   /** The consecutive writes that had no bytes. */
   private emptyWrites = 0;
-  /** The latest writes that wait. They are joined, because each short line would keep 8 KiB of the pool of `Buffer` alive. */
+  /** The latest writes that wait. They are joined, because each buffer has an overhead. */
   private latest: Buffer = EMPTY;
   /** Why output is waiting. After another error than `EAGAIN`, only the next write retries. */
   private errorCode: string | undefined;
@@ -104,7 +104,8 @@ class BoundedOutput {
       this.buffer.write(bytes as never);
       this.buffer.flush();
     } else if (this.latest.length + bytes.length > ATOMIC_BYTES) {
-      if (this.latest.length > 0) this.buffer.write(this.latest as never);
+      // The copy keeps no part of the pool of `Buffer` alive.
+      if (this.latest.length > 0) this.buffer.write(Buffer.from(new Uint8Array(this.latest).buffer) as never);
       this.latest = bytes;
     } else this.latest = Buffer.concat([this.latest, bytes]);
   }
