@@ -215,7 +215,7 @@ function formatTick(value: number): string {
 }
 
 function groupBy<T>(rows: readonly T[], keyOf: (row: T) => string): T[][] {
-  return [...new Set(rows.map(keyOf))].map((key) => rows.filter((row) => keyOf(row) === key));
+  return [...Map.groupBy(rows, keyOf).values()];
 }
 
 const WIDTH_PX = 860;

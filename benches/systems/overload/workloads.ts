@@ -52,8 +52,8 @@ export interface OfferJob {
 }
 
 /**
- * Uses this much CPU time. Node.js 20 has no CPU clock for a thread, so the loop sums the steps of the monotonic clock, except
- * those in which the thread was descheduled.
+ * Uses this much CPU time. A thread's CPU clock advances only at the kernel's ticks, so the loop sums the steps of the monotonic
+ * clock, except those in which the thread was descheduled.
  */
 export function compute(workMs: number): null {
   let lastMs = performance.now();

@@ -1,4 +1,3 @@
-/// <reference lib="esnext.array" />
 import { createReadStream } from 'node:fs';
 import { Readable } from 'node:stream';
 import { messageOf } from '../../base/index.js';

@@ -3,7 +3,6 @@
  * tag, such as `{ "$bigint": "1" }`. A user's object that looks like that is wrapped in `$object`, so no key is
  * reserved.
  */
-/// <reference lib="esnext.typedarrays" />
 import { BROWSER_LIMITS } from '../../base/browser-limits.js';
 import { rejectCollidingKeys } from '../../base/hash-flooding.js';
 import { typeOf } from '../../base/realms.js';
