@@ -12,6 +12,7 @@ import { COMMON_JS_FILES } from './bundled-common-js.mjs';
 import { addCommonJs } from './common-js.mjs';
 import { fingerprint } from './fingerprint.mjs';
 import { noticesOf } from './notices.mjs';
+import { addX509 } from './x509.mjs';
 
 const root = join(import.meta.dirname, '../..');
 const lib = join(root, 'lib');
@@ -52,7 +53,7 @@ const commonJsInputs = await addCommonJs(root);
 await typesWritten;
 
 const inputs = modules.flatMap(({ moduleIds }) => moduleIds);
-inputs.push(...commonJsInputs, ...COMMON_JS_FILES);
+inputs.push(...commonJsInputs, ...(await addX509(root)), ...COMMON_JS_FILES);
 // The declarations include this package's types.
 inputs.push(fileURLToPath(import.meta.resolve('@standard-schema/spec')));
 writeFileSync(join(lib, 'LICENSES.txt'), `${noticesOf(inputs)}\n`);

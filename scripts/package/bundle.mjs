@@ -5,6 +5,7 @@ import { transform } from 'esbuild';
 import { rollup } from 'rollup';
 import { bundledCommonJs, COMMON_JS_NAMES } from './bundled-common-js.mjs';
 import { ENTRIES } from './entries.mjs';
+import { X509 } from './x509.mjs';
 
 /**
  * Writes the modules of the npm package to `lib`: the entry points, the command and the handler runner, with their common parts in
@@ -23,7 +24,7 @@ export async function bundle(root, dependencies) {
     'handler-main': 'src/worker/threads/handler-main',
   };
   const input = Object.fromEntries(Object.entries(entries).map(([name, path]) => [name, compiled(path)]));
-  const external = dependencies.filter((name) => !BUNDLED.has(name) && !COMMON_JS_NAMES.includes(name));
+  const external = [...dependencies, X509].filter((name) => !BUNDLED.has(name) && !COMMON_JS_NAMES.includes(name));
   const options = {
     external: (id) => id.startsWith('node:') || external.some((name) => id === name || id.startsWith(`${name}/`)),
     plugins: [koffiLoader(root), bundledCommonJs, bundledPackages, readSourceMaps, compact],
@@ -70,7 +71,7 @@ export async function bundle(root, dependencies) {
     format: 'es',
     sourcemap: true,
     hoistTransitiveImports: false,
-    paths: { tweetnacl: './tweetnacl.cjs', 'msgpackr/index-no-eval': '#msgpackr' },
+    paths: { tweetnacl: './tweetnacl.cjs', 'msgpackr/index-no-eval': '#msgpackr', [X509]: './x509.cjs' },
     chunkFileNames: ({ name }) => (chunks.some(([chunk]) => chunk === name) ? '[name].js' : 'part-[hash].js'),
     onlyExplicitManualChunks: true,
     manualChunks: (id) => (core.includes(id) ? null : chunks.find(([, ids]) => ids.has(id))?.[0]),

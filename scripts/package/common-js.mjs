@@ -1,6 +1,5 @@
 import { realpathSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
-import { build } from 'esbuild';
 import { rollup } from 'rollup';
 import { ENTRIES } from './entries.mjs';
 
@@ -26,29 +25,11 @@ export async function addCommonJs(root) {
     format: 'cjs',
     entryFileNames: '[name].cjs',
     chunkFileNames: 'part-[hash].cjs',
-    paths: { '#msgpackr': 'msgpackr/index-no-eval', [X509]: './x509.cjs' },
+    paths: { '#msgpackr': 'msgpackr/index-no-eval' },
     generatedCode: 'es2015',
     dynamicImportInCjs: false,
   });
-  return [...output.flatMap(({ moduleIds }) => moduleIds), ...(await addX509(root))];
-}
-
-const X509 = '@peculiar/x509';
-
-/** The X.509 library has only ES modules, so the copy loads it from a bundle. Returns the paths of that bundle's inputs. */
-async function addX509(root) {
-  const { metafile } = await build({
-    absWorkingDir: root,
-    entryPoints: [X509],
-    outfile: 'lib/x509.cjs',
-    bundle: true,
-    format: 'cjs',
-    platform: 'node',
-    minifyWhitespace: true,
-    lineLimit: 120,
-    metafile: true,
-  });
-  return Object.keys(metafile.inputs).map((file) => join(root, file));
+  return output.flatMap(({ moduleIds }) => moduleIds);
 }
 
 const keepCommonJs = {
