@@ -31,6 +31,11 @@ describe('the verdict of a soak test', () => {
     expect(faultsOf((second) => ({ heapBytes: Math.min(second, 80) * 200_000 }))).to.deep.equal([]);
   });
 
+  it('does not take the end of a dip in the buffers for growth', () => {
+    const bufferBytesAt = (second: number) => (second > 70 && second < 150 ? 3e6 : 5.5e6);
+    expect(faultsOf((second) => ({ bufferBytes: bufferBytesAt(second) }))).to.deep.equal([]);
+  });
+
   it('names the process and the measure that grows', () => {
     for (const measure of MEASURES) {
       const faults = faultsOf((second) => ({ [measure]: STEADY[measure] * (1 + second / 240) }));

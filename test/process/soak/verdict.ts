@@ -79,7 +79,9 @@ export function judgeMeasure(measure: Measure, points: readonly Point[], conditi
 
 function judgeRun(measure: Measure, points: readonly Point[], isLight: boolean): Judgement {
   const parts = medians(points, PARTS);
-  const trend = trendOf(afterWarmUp(measure === 'memoryBytes' ? peaks(parts) : parts));
+  // The buffers of a worker dip by 2 MB now and then, and the end of a dip looks like growth.
+  const hasDips = measure === 'memoryBytes' || measure === 'bufferBytes';
+  const trend = trendOf(afterWarmUp(hasDips ? peaks(parts) : parts));
   const runMs = (points.at(-1)?.atMs ?? 0) - (points[0]?.atMs ?? 0);
   const tolerated = isLight || runMs < SHORT_RUN_MS ? TOLERATED_IN_SHORT_RUN : TOLERATED_RISE;
   return { trend, isFlat: isFlat(trend, tolerated[measure]) };
