@@ -37,7 +37,7 @@ function contentLeft(image: string, inode: string, random: Prng | undefined): Bu
   const left = Buffer.alloc(random.chance(0.5) ? synced.length : written.length);
   for (let at = 0; at < left.length; at += PAGE_BYTES) {
     const source = random.chance(0.5) ? synced : written;
-    source.copy(left, at, at, at + PAGE_BYTES);
+    source.subarray(at, at + PAGE_BYTES).copy(left, at);
   }
   return left;
 }
