@@ -46,7 +46,9 @@ function ofNode(samples: readonly Sample[], node: string): Sample[] {
 export async function formatProcessMetrics(): Promise<string> {
   processRegistry ??= import('@prometheus-io/client').then(({ collectDefaultMetrics, Registry }) => {
     const registry = new Registry();
-    collectDefaultMetrics({ register: registry });
+    // The metrics of utilization are omitted, so their timer need not wake an idle node ten times a second.
+    const options = { register: registry, eventLoopUtilizationTimeout: DAY_MS };
+    collectDefaultMetrics(options);
     for (const name of MISNAMED) registry.removeSingleMetric(name);
     return registry;
   });
@@ -67,5 +69,12 @@ function register(registry: Registry, { name, type, help, samples }: Metric): st
 /** Formatting this many samples takes a few milliseconds. */
 const SAMPLES_PER_YIELD = 2_000;
 let processRegistry: Promise<Registry> | undefined;
-/** Gauges that are named like counters. `promtool check metrics` rejects them. */
-const MISNAMED = ['nodejs_active_handles_total', 'nodejs_active_requests_total', 'nodejs_active_resources_total'];
+const DAY_MS = 86_400_000;
+/** `promtool check metrics` rejects gauges that are named like counters, and names that include a type. */
+const MISNAMED = [
+  'nodejs_active_handles_total',
+  'nodejs_active_requests_total',
+  'nodejs_active_resources_total',
+  'nodejs_eventloop_utilization_histogram',
+  'nodejs_eventloop_utilization_summary',
+];
