@@ -17,7 +17,9 @@ export async function addX509(root) {
     bundle: true,
     format: 'cjs',
     platform: 'node',
-    minifyWhitespace: true,
+    // Otherwise the file would contain the paths of its inputs, which depend on the installation.
+    minify: true,
+    keepNames: true,
     lineLimit: 120,
     metafile: true,
   });
