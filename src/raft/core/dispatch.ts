@@ -80,8 +80,7 @@ export function dispatch(node: RaftNode, from: MemberId, message: RaftMessage): 
 export function checkTerm(node: RaftNode, from: MemberId, message: RaftMessage, traits: MessageTraits): boolean {
   if (message.term === node.term) return true;
   if (message.term > node.term) return onNewerTerm(node, from, message, traits);
-  askForTime(node, from, message);
-  return onOlderTerm(node, from, traits);
+  return onOlderTerm(node, from, message, traits);
 }
 
 function onNewerTerm(node: RaftNode, from: MemberId, message: RaftMessage, { isFromLeader }: MessageTraits): boolean {
@@ -97,11 +96,12 @@ function onNewerTerm(node: RaftNode, from: MemberId, message: RaftMessage, { isF
   return true;
 }
 
-function onOlderTerm(node: RaftNode, from: MemberId, { whenOlder }: MessageTraits): boolean {
+function onOlderTerm(node: RaftNode, from: MemberId, message: RaftMessage, { whenOlder }: MessageTraits): boolean {
   const { outbox, term } = node;
   switch (whenOlder) {
     case 'replyWithTerm':
-      outbox.afterPersist({ type: 'newerTerm', to: from, term });
+      if (node.isTakingOver) askForTime(node, from, message);
+      else outbox.now({ type: 'newerTerm', to: from, term });
       return false;
     case 'rejectPreVote':
       outbox.now({ type: 'preVoteReply', to: from, term, isGranted: false });

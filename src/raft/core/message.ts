@@ -139,7 +139,13 @@ export interface ReadIndexReply extends Addressed {
   readonly index: LogIndex | undefined;
 }
 
-/** Answers a leader's message with an older term, so that its sender adopts the newer one and steps down. */
+/**
+ * Answers a leader's message with an older term, so that its sender adopts the newer one and steps down.
+ *
+ * It promises nothing, so it does not wait until the term is durable. After a split vote, late votes can elect a leader
+ * while another candidate is writing the next term. If that leader stayed for the duration of the write, its followers
+ * would ignore the candidate, which would then depose it without being able to win.
+ */
 export interface NewerTerm extends Addressed {
   readonly type: 'newerTerm';
 }
@@ -149,7 +155,7 @@ export interface NewerTerm extends Addressed {
  * 3.8). Vote requests are among them, because the voters compare their logs with the position in the request: a crash
  * of the candidate must not shorten its log afterwards.
  */
-export type MessageAfterPersist = VoteRequest | VoteReply | AppendAccept | AppendReject | NewerTerm;
+export type MessageAfterPersist = VoteRequest | VoteReply | AppendAccept | AppendReject;
 
 /**
  * Messages that do not depend on the sender's disk. Appends are among them: the leader writes its own log at the same
@@ -165,6 +171,7 @@ export type MessageNow =
   | QuietReply
   | InstallSnapshot
   | TimeoutNow
+  | NewerTerm
   | ReadIndexRequest
   | ReadIndexReply;
 

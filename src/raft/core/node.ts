@@ -54,6 +54,8 @@ export class RaftNode {
   readonly votes = new Map<MemberId, boolean>();
   /** The answers to this member's last requests for pre-votes. */
   readonly preVotes = new Map<MemberId, boolean>();
+  /** Whether the leader asked for this member's last election. */
+  isTransferElection = false;
   electionDeadlineMs = 0;
   /** When this member announces its log, unless it has started a pre-vote by then. See `announceLog`. */
   announceDueMs = 0;
@@ -133,6 +135,11 @@ export class RaftNode {
   /** Whether the term or the vote is not durable yet, so that the current election still waits for this member. */
   get isWritingVote(): boolean {
     return !this.persistence.isDurable(this);
+  }
+
+  /** Whether this member is the target of a leadership transfer, and its vote requests still wait for the disk. */
+  get isTakingOver(): boolean {
+    return this.role === 'candidate' && this.isTransferElection && this.isWritingVote;
   }
 
   /**

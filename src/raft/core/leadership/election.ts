@@ -49,6 +49,7 @@ export function startElection(node: RaftNode, isTransfer: boolean): void {
   node.term = term(node.term + 1);
   node.vote = node.id;
   node.role = 'candidate';
+  node.isTransferElection = isTransfer;
   setLeader(node, undefined);
   node.votes.clear();
   node.resetElectionTimer();

@@ -44,13 +44,12 @@ export function sendTimeoutNowWhenReady(node: RaftNode, leadership: Leadership):
 }
 
 /**
- * Call with a message of an older term. A candidate cannot request votes before its own is durable. Meanwhile it sends
- * its former leader heartbeat replies that confirm no round. Otherwise the leader would abort a transfer and append
- * entries, and the candidate would depose it without being able to win.
+ * The target of a transfer cannot request votes before its own is durable. Meanwhile it answers its former leader with
+ * heartbeat replies that confirm no round, instead of the newer term. The leader thus keeps the others from campaigning,
+ * and does not abort the transfer and append entries, with which the target would depose it without being able to win.
  */
 export function askForTime(node: RaftNode, from: MemberId, { type, term }: RaftMessage): void {
-  if (type !== 'heartbeat' || term !== node.term - 1) return;
-  if (node.role !== 'candidate' || !node.isWritingVote || node.isDiskStalled) return;
+  if (type !== 'heartbeat' || term !== node.term - 1 || node.isDiskStalled) return;
   node.outbox.now({ type: 'heartbeatReply', to: from, term, round: 0, isBehind: false, diskRoom: node.spaceLevel });
 }
 
