@@ -10,7 +10,14 @@ import {
   type Timer,
 } from '../../base/index.js';
 import { anyDirectorAt, type Directors } from '../../discovery/index.js';
-import { type CallOptions, type Carrier, type ChannelPool, type MethodRef, watchAnswer } from '../../rpc/index.js';
+import {
+  type CallOptions,
+  type Carrier,
+  type ChannelPool,
+  type MethodRef,
+  type NodeChannel,
+  watchAnswer,
+} from '../../rpc/index.js';
 
 export interface HedgedCallDependencies {
   readonly directors: Directors;
@@ -47,7 +54,10 @@ export interface DirectorAnswer {
 /** A copy of the request that a director has not answered yet. */
 interface Attempt {
   readonly director: SocketAddress;
+  channel: NodeChannel | undefined;
   carrier: Carrier | undefined;
+  /** Set while the connection is watched for silence. */
+  watch: Pick<Timer, 'cancel'> | undefined;
 }
 
 /**
@@ -119,6 +129,7 @@ export class HedgedCall {
   }
 
   private escalate(): void {
+    for (const attempt of this.inFlight) this.watch(attempt);
     const earliestMs = Math.min(this.punctualAtMs, SEARCH_PAUSE_MS_MAX);
     if (this.waitedMs >= Math.max(this.searchAtMs, earliestMs)) void this.search();
     else this.askNext();
@@ -139,7 +150,7 @@ export class HedgedCall {
       (each) => sameAddress(each.director, director) && (each.carrier?.heardMs ?? probedMs) >= probedMs,
     );
     if (hasRequest || this.ended.signal.aborted) return;
-    const attempt: Attempt = { director, carrier: undefined };
+    const attempt: Attempt = { director, channel: undefined, carrier: undefined, watch: undefined };
     const isHedge = this.inFlight.size > 0 || this.firstError !== undefined;
     this.inFlight.add(attempt);
     const sentMs = clock.nowMs();
@@ -147,11 +158,15 @@ export class HedgedCall {
       attempt.carrier = used;
     };
     const options = { ...CALL_OPTIONS, signal: this.ended.signal, onCarrier };
-    let watch: Pick<Timer, 'cancel'> | undefined;
+    let stopListening: (() => void) | undefined;
     try {
       const reply = await channels.use(anyDirectorAt(director), (channel) => {
-        // An unused connection may lead to a process that is long gone, and a search could notice that too late for the lease.
-        if (isHedge && channel.state === 'ready') watch = watchAnswer(channel, clock);
+        attempt.channel = channel;
+        if (isHedge) this.watch(attempt); // An unused connection may lead to a process that is long gone.
+        // If the director has moved, nothing replaces a silent connection, and the call on it does not fail for seconds.
+        stopListening = channel.onState((state) => {
+          if (state === 'unavailable') this.advanceSearch();
+        });
         channel.connect(); // The channel's backoff may be longer than the lease.
         return channel.unary(this.request.method, this.request.input, options);
       });
@@ -164,8 +179,26 @@ export class HedgedCall {
       if (isReplaced) void this.ask(director);
       else this.onFailure(error);
     } finally {
-      watch?.cancel();
+      attempt.watch?.cancel();
+      stopListening?.();
     }
+  }
+
+  /**
+   * Replaces the attempt's connection if it is half-open. A search does that too, but after a slow answer it begins too late
+   * for the lease. The channel itself is patient with a director whose packets were late recently.
+   */
+  private watch(attempt: Attempt): void {
+    if (attempt.channel?.state === 'ready') attempt.watch ??= watchAnswer(attempt.channel, this.deps.clock);
+  }
+
+  /**
+   * A director has failed, so slowness no longer explains the wait: those that still have the request may be gone too. The
+   * search then waits only until the remaining directors have been asked.
+   */
+  private advanceSearch(): void {
+    if (this.isSearching) return;
+    this.searchAtMs = Math.min(this.searchAtMs, this.waitedMs + this.unasked.length * this.request.hedgeMs);
   }
 
   private onFailure(error: RpcError): void {
@@ -174,8 +207,7 @@ export class HedgedCall {
       return;
     }
     this.firstError ??= error;
-    // The directors that still have the request may be gone, and this one may be able to answer soon.
-    if (this.unasked.length === 0 && !this.isSearching) this.searchAtMs = Math.min(this.searchAtMs, this.waitedMs);
+    this.advanceSearch();
     if (this.unasked.length === 0) this.punctualAtMs = 0;
     this.askNext();
     if (this.inFlight.size === 0) this.outcome.reject(this.firstError);

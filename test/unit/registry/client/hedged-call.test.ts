@@ -9,6 +9,12 @@ import { createMemoryNetwork, SimulatedClock, SimulatedProcess, testIdentity } f
 const GONE = { host: '10.0.0.1', port: 1 };
 const RESTARTED = { host: '10.0.0.3', port: 1 };
 const LEADERLESS = { host: '10.0.0.2', port: 1 };
+const HEDGE_MS = 750;
+/** What is left of the default lease when its renewal is due. */
+const LEASE_LEFT_MS = 2_000;
+
+const hold = () => new Promise<string>(() => undefined);
+const refuse = () => Promise.reject(RpcError.of('DRAINING', 'the director is draining'));
 
 describe('a hedged request of a worker', () => {
   it('searches for a director soon after its own stalls have ended', async () => {
@@ -53,39 +59,69 @@ describe('a hedged request of a worker', () => {
 
   for (const first of ['silent', 'refusing'] as const) {
     it(`replaces an unused connection to a restarted director without a search, after a ${first} director`, async () => {
-      const clock = new SimulatedClock();
-      const network = createMemoryNetwork({ clock, latencyMs: 1, resets: false });
-      const common = { clock, random: new Prng('restarted'), logger: silentLogger };
-      const Leases = defineService(RegistryService.name, { renew: unary<null, string>() });
-      const start = (address: SocketAddress, renew: () => string | Promise<string>) => {
-        const identity = testIdentity('director', 'd1');
-        const endpoint = network.createEndpoint({ identity, address });
-        const server = new RpcServer({ ...common, identity, services: [implement(Leases, { renew })] });
-        endpoint.listen((connection) => server.accept(connection));
-        return endpoint;
-      };
-      const identity = testIdentity('worker', 'w1');
-      const endpoint = network.createEndpoint({ identity, address: { host: '10.0.0.9', port: 1 } });
-      const channels = new ChannelPool((target) => new RpcChannel({ ...common, identity, endpoint, target }), clock);
-      const refusal = RpcError.of('DRAINING', 'the director is draining');
-      start(GONE, () => (first === 'silent' ? new Promise(() => undefined) : Promise.reject(refusal)));
+      const { clock, start, connect, renew } = afterSlowAnswer();
+      start(GONE, first === 'silent' ? hold : refuse);
       const former = start(RESTARTED, () => 'former');
-      channels.acquire({ address: RESTARTED, role: 'director', id: undefined }).channel.connect();
-      await clock.advance(2_000);
+      await connect(RESTARTED);
       former.vanish();
       start(RESTARTED, () => 'renewed');
-      const { signal } = new AbortController();
-      const method = methodRef(Leases, 'renew');
-      const request = { method, input: null, candidates: [GONE, RESTARTED], hedgeMs: 750, searchMs: 10_000, signal };
-      let reply: unknown;
-      const directors = { find: () => new Promise(() => undefined) };
-      void new HedgedCall({ clock, channels, directors } as never, request).run().then((answer) => {
-        reply = answer.reply;
-      });
-      await clock.advance(2 * request.hedgeMs);
-      expect(reply).to.equal('renewed');
+      const renewal = renew([GONE, RESTARTED]);
+      await clock.advance(2 * HEDGE_MS);
+      expect(renewal.reply).to.equal('renewed');
     });
   }
+
+  for (const when of ['before', 'after'] as const) {
+    it(`replaces the connection to its own director that restarts ${when} it has received the request`, async () => {
+      const { clock, start, connect, renew } = afterSlowAnswer();
+      const former = start(RESTARTED, hold);
+      await connect(RESTARTED);
+      if (when === 'before') former.vanish();
+      const renewal = renew([RESTARTED]);
+      await clock.advance(100);
+      if (when === 'after') former.vanish();
+      start(RESTARTED, () => 'renewed');
+      await clock.advance(LEASE_LEFT_MS - 100);
+      expect(renewal).to.deep.equal({ reply: 'renewed', searches: 0 });
+    });
+  }
+
+  it('searches when its own director has moved, although the call on the silent connection has not failed', async () => {
+    const { clock, start, connect, renew } = afterSlowAnswer(RESTARTED);
+    const former = start(GONE, hold);
+    await connect(GONE);
+    former.vanish();
+    start(RESTARTED, () => 'renewed');
+    const renewal = renew([GONE]);
+    await clock.advance(LEASE_LEFT_MS);
+    expect(renewal).to.deep.equal({ reply: 'renewed', searches: 1 });
+  });
+
+  for (const refusing of [0, 1, 2]) {
+    it(`searches once all directors have been asked, if number ${refusing + 1} of 3 has refused`, async () => {
+      const { clock, start, renew } = afterSlowAnswer(RESTARTED);
+      const candidates = [4, 5, 6].map((last) => ({ host: `10.0.0.${last}`, port: 1 }));
+      for (const [at, address] of candidates.entries()) start(address, at === refusing ? refuse : hold);
+      start(RESTARTED, () => 'renewed');
+      const renewal = renew(candidates);
+      await clock.advance(candidates.length * HEDGE_MS + 100);
+      expect(renewal).to.deep.equal({ reply: 'renewed', searches: 1 });
+    });
+  }
+
+  it('neither searches nor repeats the request while a slow director still answers pings', async () => {
+    const { clock, start, connect, renew } = afterSlowAnswer();
+    let copies = 0;
+    start(LEADERLESS, async () => {
+      copies += 1;
+      await new Promise<void>((resolve) => clock.setTimer(8_000, resolve));
+      return 'renewed';
+    });
+    await connect(LEADERLESS);
+    const renewal = renew([LEADERLESS]);
+    await clock.advance(8_100);
+    expect({ ...renewal, copies }).to.deep.equal({ reply: 'renewed', searches: 0, copies: 1 });
+  });
 
   it('is not repeated when the director does not know the lease', async () => {
     const clock = new SimulatedClock();
@@ -132,7 +168,8 @@ describe('a hedged request of a worker', () => {
         current.heardMs = clock.nowMs();
         return LEADERLESS;
       };
-      const use = (_target: unknown, call: (channel: unknown) => unknown) => call({ connect: () => undefined, unary });
+      const channel = { connect: () => undefined, onState: () => undefined, unary };
+      const use = (_target: unknown, call: (channel: unknown) => unknown) => call(channel);
       const deps = { clock, channels: { use }, directors: { find, hasFoundReady: true } };
       const { signal } = new AbortController();
       const method = methodRef(RegistryService, 'renew');
@@ -143,3 +180,44 @@ describe('a hedged request of a worker', () => {
     });
   }
 });
+
+/**
+ * A worker whose last answer was so slow that a search is due only after 10 s. The network sends no stateless resets.
+ *
+ * @param found the result of a search, which otherwise never ends
+ */
+function afterSlowAnswer(found?: SocketAddress) {
+  const clock = new SimulatedClock();
+  const network = createMemoryNetwork({ clock, latencyMs: 1, resets: false });
+  const common = { clock, random: new Prng('restarted'), logger: silentLogger };
+  const Leases = defineService(RegistryService.name, { renew: unary<null, string>() });
+  const start = (address: SocketAddress, renew: () => string | Promise<string>) => {
+    const identity = testIdentity('director', 'd1');
+    const endpoint = network.createEndpoint({ identity, address });
+    const server = new RpcServer({ ...common, identity, services: [implement(Leases, { renew })] });
+    endpoint.listen((connection) => server.accept(connection));
+    return endpoint;
+  };
+  const identity = testIdentity('worker', 'w1');
+  const endpoint = network.createEndpoint({ identity, address: { host: '10.0.0.9', port: 1 } });
+  const channels = new ChannelPool((target) => new RpcChannel({ ...common, identity, endpoint, target }), clock);
+  const connect = async (address: SocketAddress) => {
+    channels.acquire({ address, role: 'director', id: undefined }).channel.connect();
+    await clock.advance(2_000);
+  };
+  const renew = (candidates: readonly SocketAddress[]) => {
+    const renewal = { reply: undefined as unknown, searches: 0 };
+    const find = async () => {
+      renewal.searches += 1;
+      return found ?? (await hold());
+    };
+    const { signal } = new AbortController();
+    const method = methodRef(Leases, 'renew');
+    const request = { method, input: null, candidates, hedgeMs: HEDGE_MS, searchMs: 10_000, signal };
+    void new HedgedCall({ clock, channels, directors: { find } } as never, request).run().then((answer) => {
+      renewal.reply = answer.reply;
+    });
+    return renewal;
+  };
+  return { clock, start, connect, renew };
+}
