@@ -2,7 +2,7 @@ import type { SimMember } from './sim-member.js';
 import { demandEvenness } from './sim-progress.js';
 import type { SimWorld } from './sim-world.js';
 
-/** The last partitions heal within this time. */
+/** The last partitions heal, and the last crashed members restart, within this time. */
 const REPAIRS_MS = 2_000;
 /** Virtual time in which an idle group must quiesce. */
 const QUIET_MS = 5_000;
@@ -18,10 +18,12 @@ const TIMEOUTS_MAX = 12;
 export async function demandSuccession(world: SimWorld): Promise<void> {
   const { events, options, network } = world;
   if (options.quietAfterMs === Number.POSITIVE_INFINITY) return;
-  const members = world.currentMembers();
+  const before = world.currentMembers();
+  await events.run(world.nowMs + REPAIRS_MS);
+  // One of the last crashes may have damaged a disk, so that its member has ended for good.
+  const members = before.filter((member) => !member.isLost);
   // A late message may wake a learner, which then waits without a timer, too.
   const isQuiesced = () => members.every((member) => member.core?.nextDeadlineMs() === Number.POSITIVE_INFINITY);
-  await events.run(world.nowMs + REPAIRS_MS);
   await events.run(world.nowMs + QUIET_MS, isQuiesced);
   if (!isQuiesced()) throw new Error(`an idle group is not quiet after ${QUIET_MS} ms`);
   const old = world.leader();
