@@ -129,8 +129,10 @@ export class HedgedCall {
   }
 
   private escalate(): void {
-    for (const attempt of this.inFlight) this.watch(attempt);
     const earliestMs = Math.min(this.punctualAtMs, SEARCH_PAUSE_MS_MAX);
+    if (this.waitedMs >= Math.max(UNWATCHED_WAITS * this.request.hedgeMs, earliestMs)) {
+      for (const attempt of this.inFlight) this.watch(attempt);
+    }
     if (this.waitedMs >= Math.max(this.searchAtMs, earliestMs)) void this.search();
     else this.askNext();
   }
@@ -237,6 +239,11 @@ const VERDICTS: ReadonlySet<string> = new Set(['LEASE_UNKNOWN', 'WORKER_ID_IN_US
 const STALLS_MAX = 2;
 /** A single wait may end on time by chance. */
 const PUNCTUAL_WAITS = 3;
+/**
+ * The waits before the connection to the worker's own director is watched. After more, a new connection would come too late for
+ * the lease. After fewer, a director that is starved but keeps the lease alive would get needless handshakes.
+ */
+const UNWATCHED_WAITS = 2;
 /** The longest pause between searches. A process that keeps being late also waits this long for the first one. */
 const SEARCH_PAUSE_MS_MAX = 5_000;
 /** Only a last resort: directors have shorter timeouts, and a search bypasses a dead connection. */

@@ -93,7 +93,7 @@ describe('a hedged request of a worker', () => {
     former.vanish();
     start(RESTARTED, () => 'renewed');
     const renewal = renew([GONE]);
-    await clock.advance(LEASE_LEFT_MS);
+    await clock.advance(3 * HEDGE_MS + 100);
     expect(renewal).to.deep.equal({ reply: 'renewed', searches: 1 });
   });
 
