@@ -22,6 +22,7 @@ export async function demandSuccession(world: SimWorld): Promise<void> {
   await events.run(world.nowMs + REPAIRS_MS);
   // One of the last crashes may have damaged a disk, so that its member has ended for good.
   const members = before.filter((member) => !member.isLost);
+  shutDownLostMachines(world);
   // A late message may wake a learner, which then waits without a timer, too.
   const isQuiesced = () => members.every((member) => member.core?.nextDeadlineMs() === Number.POSITIVE_INFINITY);
   await events.run(world.nowMs + QUIET_MS, isQuiesced);
@@ -38,6 +39,15 @@ export async function demandSuccession(world: SimWorld): Promise<void> {
   network.cuts.clear();
   end();
   await demandEvenness(world);
+}
+
+/**
+ * The machine of a lost member may still run a member that was removed earlier. Its node heartbeats would count for the
+ * lost one, and a group has to stay awake for a member on a live node, because nothing would wake it for that member.
+ */
+function shutDownLostMachines(world: SimWorld): void {
+  const lost = world.config.members.filter(({ id }) => world.members.get(id)?.isLost === true);
+  for (const member of world.live()) if (lost.some(({ node }) => node === member.node)) member.crash();
 }
 
 /** Returns a function that brings the member back. */
