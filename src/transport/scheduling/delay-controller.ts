@@ -1,3 +1,4 @@
+import { Jitter, READ_MS } from './jitter.js';
 import { PacingRate } from './pacing-rate.js';
 import { RecurringStall } from './recurring-stall.js';
 
@@ -7,7 +8,7 @@ import { RecurringStall } from './recurring-stall.js';
  * behind the data:
  *
  * ```
- *   one-way delay = base (distance and clock offset) + foreign queue + own queue
+ *   one-way delay = base (distance and clock offset) + jitter + foreign queue + own queue
  * ```
  *
  * A lost packet or a busy event loop can only add to a sample. So one low sample proves that the queue is short and
@@ -23,6 +24,7 @@ export class DelayController {
   /** How late the timers of this process fire. */
   readonly stall = new RecurringStall();
   private readonly pacing = new PacingRate();
+  private readonly jitter = new Jitter();
   private rttMsMin = Number.POSITIVE_INFINITY;
   private baseMs = Number.POSITIVE_INFINITY;
   /** The queueing delay that remains while this side pauses. */
@@ -82,6 +84,7 @@ export class DelayController {
     const oneWayMs = sample.arrivedMs - sample.sentMs;
     this.rttMsMin = Math.min(this.rttMsMin, sample.rttMs);
     this.pacing.onRtt(sample.rttMs);
+    this.jitter.onArrival(sample);
     // The round trip bounds the queue, which cancels the drift between the two clocks.
     this.queueMs = Math.max(0, Math.min(oneWayMs - this.baseMs, sample.rttMs - this.rttMsMin));
     this.baseMs = oneWayMs - this.queueMs;
@@ -99,9 +102,12 @@ export class DelayController {
     return this.baseChecksLeft > 0;
   }
 
-  /** A process that stalls keeps a link busy only with a queue that lasts as long, and cannot measure a shorter one. */
+  /**
+   * A process that stalls keeps a link busy only with a queue that lasts as long, and cannot measure a shorter one.
+   * The same holds for a path with jitter.
+   */
   private get targetMs(): number {
-    return Math.max(TARGET_MS, TARGET_RTT_SHARE * this.rttMsMin, this.stall.ms);
+    return Math.max(TARGET_MS, TARGET_RTT_SHARE * this.rttMsMin, this.stall.ms, this.jitter.ms);
   }
 
   /** Flows share a link as they share its queue, so matching a foreign queue claims half of the link. */
@@ -144,7 +150,7 @@ export class DelayController {
     this.excess ??= { firstMs: arrivedMs, lastMs: arrivedMs, reads: 1, queueMs: this.queueMs, windowBytes: 0 };
     const { excess } = this;
     // A busy receiver reads many probes in one go, and only the last of them has not waited for it.
-    const isNewRead = arrivedMs - excess.lastMs >= 1;
+    const isNewRead = arrivedMs - excess.lastMs >= READ_MS;
     if (isNewRead && excess.reads >= EXCESS_READS && arrivedMs - excess.firstMs >= this.rttMsMin + excess.queueMs) {
       const windowBytes = Math.min(this.windowBytes, excess.windowBytes);
       this.windowBytes = Math.max(WINDOW_BYTES_MIN, this.windowBytes / 2, windowBytes);

@@ -17,6 +17,8 @@ export class TransferWorld {
   readonly up: Bottleneck;
   readonly down: Bottleneck;
   oneWayMs: number;
+  /** Returns the delay of the next packet that no queue causes. Packets keep their order. */
+  noiseMs = (): number => 0;
   /** The bytes that each transfer has delivered. */
   private readonly delivered: number[] = [];
   private readonly random = new Prng('bottleneck');
@@ -32,7 +34,8 @@ export class TransferWorld {
       clock,
       windowBytes,
       streamWindowBytes: 4 << 20,
-      extraDelayMs: (_from, to, bytes) => this.oneWayMs + (to.port === PORT ? this.up : this.down).pass(bytes),
+      extraDelayMs: (_from, to, bytes) =>
+        this.oneWayMs + this.noiseMs() + (to.port === PORT ? this.up : this.down).pass(bytes),
     });
     const identity = testIdentity('worker', 'w1');
     const address = { host: '127.0.0.1', port: PORT };
