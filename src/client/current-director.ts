@@ -50,6 +50,10 @@ export class CurrentDirector implements DirectorCaller {
   /**
    * Makes a call that the director passes on to the leader. It is retried after any transient error, unless `idempotent` is
    * false, and fails with `NO_LEADER` at its timeout. A burst waits here, so that it leaves the director's slots to other calls.
+   *
+   * Without `timeoutMs`, an attempt may outlast that time, because a large message needs long on a slow link. It still ends if
+   * its director is silent or no longer leads. Once the call may have been executed, its copies get no such extension: the
+   * leader recognises them only for as long as it must keep a job.
    */
   async leader(method: MethodRef, input: unknown, given: CallOptions): Promise<unknown> {
     const { timeoutMs = LEADER_WAIT_MS, idempotent = true, context } = given;
@@ -63,7 +67,9 @@ export class CurrentDirector implements DirectorCaller {
       const { clusterId } = this.directors;
       if (!attempts.maybeExecuted) history = clusterId;
       if (method.definition.requestId !== undefined && (history ?? clusterId) !== clusterId) throw historyEnded();
-      return await channel.unary(method, nextCopy(), this.optionsOf(attempts, options, abandoned));
+      const timed = this.optionsOf(attempts, options, abandoned);
+      const isExtended = given.timeoutMs === undefined && !attempts.maybeExecuted;
+      return await channel.unary(method, nextCopy(), isExtended ? { ...timed, timeoutMs: ATTEMPT_MS_MAX } : timed);
     };
     const isOver = (): boolean => context?.signal.aborted === true || context?.remainingMs() === 0;
     try {
@@ -78,6 +84,11 @@ export class CurrentDirector implements DirectorCaller {
     } finally {
       this.slots.release(method.name);
     }
+  }
+
+  /** The relay, while it is usable and has calls in flight. */
+  private get busyRelay(): KnownDirector | undefined {
+    return this.relay?.isUsable === true && this.relay.calls.size > 0 ? this.relay : undefined;
   }
 
   /** Returns the input for each sending of a request. The copies of a write are numbered, so that the leader can ignore a late one. */
@@ -116,7 +127,7 @@ export class CurrentDirector implements DirectorCaller {
     return new Promise((resolve, reject) => {
       const sendNow = (): void => {
         // A call through another director could overtake the earlier ones.
-        const director = this.relay?.isUsable === true && this.relay.calls.size > 0 ? this.relay : route.director;
+        const director = this.busyRelay ?? route.director;
         this.relay = director;
         const abandoned = new AbortController();
         const abandon = (): void => {
@@ -141,13 +152,20 @@ export class CurrentDirector implements DirectorCaller {
     });
   }
 
-  /** Waits for as long as the leader answers the calls ahead. @throws RpcError `NO_LEADER`, `CANCELLED_BY_CALLER` */
+  /**
+   * Waits for as long as the leader answers the calls ahead, or they are in flight to a director that has a leader.
+   *
+   * @throws RpcError `NO_LEADER`, `CANCELLED_BY_CALLER`
+   */
   private async waitForSlot(name: string, timeoutMs: number, signal: AbortSource | undefined): Promise<void> {
     const { clock } = this.env;
     const acquired = this.slots.acquire(name);
     do {
       if (await waitAtMost(clock, timeoutMs, acquired, signal)) return;
-    } while (signal?.aborted !== true && clock.nowMs() - this.leaderHeardMs < timeoutMs);
+    } while (
+      signal?.aborted !== true &&
+      (clock.nowMs() - this.leaderHeardMs < timeoutMs || this.busyRelay !== undefined)
+    );
     void acquired.then(() => this.slots.release(name));
     const message = 'the call was still waiting for the leader to answer earlier ones';
     if (signal?.aborted === true) throw setOrigin(abortError(signal, false).copy({}, message), 'cluster');
@@ -268,6 +286,8 @@ const LEADER_RETRY: RetryPolicy = {
   listsAttempts: false,
 };
 const LEADER_WAIT_MS = 20_000;
+/** A director needs a finite timeout. */
+const ATTEMPT_MS_MAX = 600_000;
 const LEADER_CALLS_MAX = 256;
 /** How long a call without `timeoutMs` waits for a director. */
 const WAIT_MS = 60_000;

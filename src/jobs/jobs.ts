@@ -122,7 +122,7 @@ export type JobClient<M extends Methods> = {
 /** The jobs of one method. */
 export interface JobMethod<In = unknown, Out = unknown> {
   /**
-   * Submits a job, and resolves when it is stored. No worker has to be running.
+   * Submits a job, and resolves when it is stored. No worker has to be running. On a slow link, that may take up to 10 minutes.
    *
    * @throws RpcError `JOBS_FULL`, `MESSAGE_TOO_LARGE`, `INPUT_INVALID`, `FORBIDDEN`, `JOB_ID_CONFLICT`, `JOB_CONDITION_FAILED`,
    *   with nothing stored; `NO_LEADER` after 20 s without one, where `maybeExecuted` says whether the job may be stored

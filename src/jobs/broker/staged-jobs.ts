@@ -77,5 +77,5 @@ function keyOf(id: string, peer: CallPeer): string {
 
 /** The memory of a job besides its input and text. */
 const JOB_BYTES = 512;
-/** Longer than a client waits for one request. */
+/** Longer than a client retries the next part. A slower client starts again. */
 const IDLE_MS_MAX = 30_000;

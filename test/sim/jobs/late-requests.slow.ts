@@ -50,6 +50,24 @@ for (const [delay, hold] of Object.entries(DELAYS)) {
       expect(await run(operator.once.list())).to.have.length(1);
     });
 
+    it('revive no job that was removed minutes ago, even if connections outlast the delay', async () => {
+      const setup = await watching('follower', 'watched', { transport: { idleTimeoutMs: '10m' } });
+      const { work, direct, run, advance } = setup;
+      const operator = direct();
+      hold(setup, true);
+      const { id } = await run(work.once({}));
+      await run(operator.once.get(id).remove());
+      for (let round = 0; round < 3; round += 1) {
+        await advance(31_000);
+        // Such requests make the leader forget older ones.
+        const other = await run(operator.once({}));
+        await run(other.remove());
+      }
+      hold(setup, false);
+      await advance(100_000);
+      expect(await run(operator.once.list())).to.deep.equal([]);
+    });
+
     it('store nothing after a submit has failed', async () => {
       const setup = await watching('follower');
       const { client, work, direct, run, advance } = setup;

@@ -1,10 +1,10 @@
-import type { Director } from '../../../src/index.js';
+import type { Director, Options } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
 import { jobCluster, Work } from './job-cluster.js';
 
 /** Three directors. The client `c1` receives the registry from `watched`, which has the given role. */
-export async function watching(role: 'leader' | 'follower', seed = 'watched') {
-  const setup = await jobCluster(seed, 3);
+export async function watching(role: 'leader' | 'follower', seed = 'watched', options: Options = {}) {
+  const setup = await jobCluster(seed, 3, options);
   const { cluster, directors, operator, work, leader, run, advance } = setup;
   const [watched, ...others] = directors as [Director, Director, Director];
   const lead = async (director: Director): Promise<void> => {
