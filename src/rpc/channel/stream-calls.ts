@@ -94,7 +94,7 @@ export class StreamCalls {
         idempotent: false,
         waitsForReady: true,
         deadlineMs,
-        timeoutReason: 'NOT_CONNECTED',
+        timeoutReason: 'DEADLINE',
         signal,
         limit: options?.queueBudget,
         proceed,
