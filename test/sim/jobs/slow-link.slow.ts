@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { Prng, RpcError, type SocketAddress } from '../../../src/base/index.js';
+import { Prng, pause, RpcError, type SocketAddress } from '../../../src/base/index.js';
 import { loadJobBroker } from '../../../src/director/jobs.js';
 import { JobBroker } from '../../../src/jobs/broker/index.js';
 import { jobs } from '../../../src/jobs/index.js';
@@ -20,7 +20,7 @@ describe('a submit that needs more than 20 s on a slow link', () => {
 
   for (const director of ['leader', 'follower'] as const) {
     it(`is stored through the ${director}, in its first attempt`, async () => {
-      const { work, run, cluster } = await behindSlowLink(1, director);
+      const { work, run, cluster } = await behindSlowLink(director);
       const copies: unknown[] = [];
       JobBroker.prototype.handle = function (request, ...others) {
         if (request.operation === 'submit') copies.push((request.input as RequestCopy).copy ?? 0);
@@ -35,7 +35,7 @@ describe('a submit that needs more than 20 s on a slow link', () => {
   }
 
   it("ends at its caller's signal", async () => {
-    const { work, run, cluster } = await behindSlowLink(1);
+    const { work, run, cluster } = await behindSlowLink();
     const caller = new AbortController();
     cluster.clock.setTimer(25_000, () => caller.abort());
     const error = await run(work.safe.all(ITEMS, { signal: caller.signal }).catch((thrown) => thrown));
@@ -43,7 +43,7 @@ describe('a submit that needs more than 20 s on a slow link', () => {
   });
 
   it('fails when the directors become silent', async () => {
-    const { work, cluster, directors } = await behindSlowLink(1);
+    const { work, cluster, directors } = await behindSlowLink();
     const submit = work.safe.all(ITEMS).catch((thrown) => thrown);
     await cluster.clock.advance(25_000);
     for (const director of directors) cluster.pause(director);
@@ -51,7 +51,7 @@ describe('a submit that needs more than 20 s on a slow link', () => {
   });
 
   it('is not sent again once it may have been stored, because its job may be gone when the copy arrives', async () => {
-    const { work, run } = await behindSlowLink(1);
+    const { work, run } = await behindSlowLink();
     JobBroker.prototype.handle = async function (...request) {
       JobBroker.prototype.handle = handle;
       await handle.apply(this, request);
@@ -62,22 +62,26 @@ describe('a submit that needs more than 20 s on a slow link', () => {
   });
 
   it('does not fail the submits that wait behind it', async () => {
-    const { work, run } = await behindSlowLink(4);
-    const input = { data: DATA.subarray(0, 70_000) };
+    const { work, run, cluster } = await behindSlowLink();
+    const replicated = pause(cluster.clock, 25_000);
+    JobBroker.prototype.handle = async function (...request) {
+      await replicated;
+      return await handle.apply(this, request);
+    };
     // More than a client sends concurrently.
-    await run(Promise.all(Array.from({ length: 260 }, () => work.safe(input))));
+    await run(Promise.all(Array.from({ length: 260 }, () => work.safe({}))));
     expect(await run(work.safe.list({ limit: 1_000 }))).to.have.length(260);
   });
 });
 
-/** Three directors, and a client with a slow uplink that receives the registry from a director with the given role. */
-async function behindSlowLink(megabits: number, role: 'leader' | 'follower' = 'leader') {
+/** Three directors, and a client with an uplink of 1 Mbit/s that receives the registry from a director with the given role. */
+async function behindSlowLink(role: 'leader' | 'follower' = 'leader') {
   await loadJobBroker();
   let slowPort: number | undefined;
   const extraDelayMs = ({ port }: SocketAddress, _to: SocketAddress, bytes = 0): number =>
     port === slowPort ? uplink.pass(bytes) : 0;
   const cluster: SimulatedCluster = new SimulatedCluster('slow link', {}, undefined, { latencyMs: 5, extraDelayMs });
-  const uplink = new Bottleneck(cluster.clock, megabits);
+  const uplink = new Bottleneck(cluster.clock, 1);
   const directors = await cluster.directors(3);
   await cluster.run(directors[0]!.metadata.put('key', ''));
   const at = directors.findIndex((director) => director.group(0).leadership.isLeading === (role === 'leader'));
