@@ -222,10 +222,10 @@ export class DelayController {
       return;
     }
     // A short queue may belong to transfers whose clocks differ from ours, and those would outbid each other. So it has
-    // to be seen twice, and to be longer than theirs unless it starves us.
+    // to be seen twice, and to be longer than theirs unless it starves us. Jitter lengthens theirs as it does ours.
     const confirmedMs = queueMs > FOREIGN_AT_ONCE_MS ? queueMs : Math.min(queueMs, previousMs);
     const isStarved = this.foreignMs > 0 || this.windowBytes <= WINDOW_BYTES_MIN + FAIRNESS_BYTES;
-    const ignoredMs = Math.max(this.targetMs / 2, isStarved ? TARGET_MS : FOREIGN_MS_MIN);
+    const ignoredMs = Math.max(this.targetMs / 2, 2 * this.jitter.ms, isStarved ? TARGET_MS : FOREIGN_MS_MIN);
     this.foreignMs = confirmedMs > ignoredMs ? confirmedMs : 0;
   }
 }

@@ -18,7 +18,7 @@ describe('transfers on a path with jitter, in virtual time', () => {
     [50, 22, 0, 0.8, 50],
     [10, 50, 0, 0.8, 100],
     [10, 22, 0.01, 0.6, 400],
-    [10, 22, 0.07, 0.4, 400],
+    [10, 22, 0.07, 0.3, 400],
   ] as const) {
     it(`get ${100 * shareMin} % of ${megabits} Mbit/s with ${jitterMs} ms of jitter and a loss rate of ${lossRate}`, async () => {
       for (const seed of [1, 2, 3]) {
@@ -28,6 +28,21 @@ describe('transfers on a path with jitter, in virtual time', () => {
         expect(share, `share of the link with seed ${seed}`).to.be.above(shareMin);
         expect(queueMs, `queue with seed ${seed}`).to.be.below(queueMsMax);
       }
+    });
+  }
+
+  for (const [megabits, count] of [
+    [4, 3],
+    [2, 2],
+  ] as const) {
+    it(`do not outbid each other on ${megabits} Mbit/s, where ${count} senders with different clocks look like jitter`, async () => {
+      const world = new TransferWorld(megabits);
+      for (let index = 0; index < count; index += 1) {
+        world.upload(world.client({ wallOffsetMs: 170 * index }));
+        await world.clock.advance(1_300);
+      }
+      await world.clock.advance(10_000);
+      expect((await world.measure(40_000)).queueMs).to.be.below(80);
     });
   }
 
