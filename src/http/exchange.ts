@@ -51,7 +51,7 @@ export class HttpExchange {
   constructor(request: Request, settings: GatewaySettings, buffers?: ClusterClient['buffers']) {
     this.heap =
       buffers &&
-      new HeapClaim(buffers, 'gateway', () => new Rejection('OVERLOADED', 'the gateway is out of memory', 503));
+      new HeapClaim(buffers.heap, 'gateway', () => new Rejection('OVERLOADED', 'the gateway is out of memory', 503));
     this.request = request;
     this.settings = settings;
     request.signal.addEventListener('abort', this.end);

@@ -1,5 +1,5 @@
 import { totalmem } from 'node:os';
-import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { resourceLimits } from 'node:worker_threads';
 import { cgroupMemoryBytes } from './cgroup.js';
 
@@ -20,11 +20,17 @@ export function heapBytesMax(): number {
  * The heap for long-lived objects. A configured size is preferred to V8's limit, which adds a young generation of up to 192 MiB
  * however small that size is.
  */
-export function systemHeap(): { readonly bytesMax: number; usedBytes(): number } {
+export function systemHeap(): { readonly bytesMax: number; usedBytes(): number; survivedBytes(): number } {
   const flags = [process.env.NODE_OPTIONS, ...process.execArgv].join(' ');
   const oldMiB = /.*--max.old.space.size=([1-9]\d*)/.exec(flags)?.[1] ?? resourceLimits.maxOldGenerationSizeMb;
   const bytesMax = oldMiB === undefined ? heapBytesMax() : Number(oldMiB) * 2 ** 20;
-  return { bytesMax, usedBytes: () => getHeapStatistics().used_heap_size };
+  return { bytesMax, usedBytes: () => getHeapStatistics().used_heap_size, survivedBytes: oldGenerationBytes };
+}
+
+function oldGenerationBytes(): number {
+  return getHeapSpaceStatistics()
+    .filter((space) => !space.space_name.startsWith('new_'))
+    .reduce((sum, space) => sum + space.space_used_size, 0);
 }
 
 /**

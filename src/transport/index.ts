@@ -22,6 +22,7 @@ export {
   type TransportStatus,
 } from './endpoint.js';
 export { EndpointCounters } from './endpoint-counters.js';
+export { HeapBudget } from './heap-budget.js';
 export type { SchedulerOptions } from './scheduling/class-scheduler.js';
 export { TrafficClassScheduler } from './scheduling/class-scheduler.js';
 export { TransferGate } from './scheduling/transfer-gate.js';

@@ -272,7 +272,7 @@ export class ConnectionCalls implements MessageReceiver {
     const { requestMemory: memory } = this.server;
     if (!(memory instanceof BufferBudget) || (call.served.isInternal && this.hello.role === 'director'))
       return undefined;
-    call.heap ??= new HeapClaim(memory, this.peerCalls.fingerprint, () =>
+    call.heap ??= new HeapClaim(memory.heap, this.peerCalls.fingerprint, () =>
       asRejection(this.rejectForMemory(HEAP_SETTING)),
     );
     return call.heap;

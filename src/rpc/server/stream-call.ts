@@ -300,7 +300,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     if (this.inputs === undefined) throw RpcError.of('KIND_MISMATCH', `${call.method} takes one message`);
     const checked = this.validate(call, definition.input, message, ++this.receivedMessages);
     if (isPromise(checked)) this.rejectPromise(call, checked);
-    else this.inputs.queue.push(checked, sizeBytes, end - start, heapBytes);
+    else this.inputs.push(checked, sizeBytes, end - start, heapBytes);
   }
 
   /**

@@ -68,6 +68,13 @@ export class StreamInput {
     return this.calls.readMessage(this.call, flags, bytes, start, end);
   }
 
+  /** Passes a message to the handler. @throws RpcError `OVERLOADED` if the heap is full */
+  push(message: unknown, sizeBytes: number, wireBytes: number, heapBytes: number): void {
+    // Flotilla's own handlers collect no messages, and their streams should outlast a full heap.
+    if (!this.call.served.isInternal) this.queue.heap?.receive(heapBytes);
+    this.queue.push(message, sizeBytes, wireBytes, heapBytes);
+  }
+
   release(): void {
     this.isReleased = true;
     this.calls.peerCalls.inputs.delete(this);

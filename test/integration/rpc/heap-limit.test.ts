@@ -17,7 +17,7 @@ import {
   withRequest,
 } from '../../../src/index.js';
 import { jobOf, jobs } from '../../../src/jobs/index.js';
-import { BufferBudget } from '../../../src/transport/index.js';
+import { HeapBudget } from '../../../src/transport/index.js';
 import { until } from '../cluster/support.js';
 
 setFlagsFromString('--expose-gc');
@@ -33,13 +33,13 @@ const Texts = defineService('texts', {
 const TEXT = 'a'.repeat(100_000);
 
 describe('the heap for decoded messages', () => {
-  const { holdDecoded } = BufferBudget.prototype;
+  const { hold } = HeapBudget.prototype;
   let cluster: Cluster;
   let client: ClusterClient;
   /** What all nodes have counted, and what the last handler of an upload saw of that after its loop. */
   let heldBytes = 0;
   let heldAfterLoop = 0;
-  let isFull: (budget: BufferBudget) => boolean;
+  let isFull: (budget: HeapBudget) => boolean;
 
   async function upload(messages: AsyncIterable<string>): Promise<number> {
     let length = 0;
@@ -50,7 +50,7 @@ describe('the heap for decoded messages', () => {
 
   before(async () => {
     isFull = () => false;
-    BufferBudget.prototype.holdDecoded = function (_, bytes) {
+    HeapBudget.prototype.hold = function (_, bytes) {
       if (bytes > 0 && isFull(this)) return false;
       heldBytes += bytes;
       return true;
@@ -72,7 +72,7 @@ describe('the heap for decoded messages', () => {
     await until(() => heldBytes === 0);
   });
   after(async () => {
-    BufferBudget.prototype.holdDecoded = holdDecoded;
+    HeapBudget.prototype.hold = hold;
     await cluster.close();
   });
 
@@ -138,7 +138,7 @@ describe('the heap for decoded messages', () => {
       const init = { method: 'POST', headers: { 'content-type': type }, body };
       const post = async () => (await gateway(new Request(`http://localhost/texts/${method}`, init))).text();
       expect(await post()).to.include(String(TEXT.length));
-      isFull = (budget) => budget === client.buffers;
+      isFull = (budget) => budget === client.buffers?.heap;
       expect(await post()).to.include('the gateway is out of memory');
     });
   }

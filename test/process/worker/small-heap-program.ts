@@ -1,12 +1,15 @@
 /** A worker that keeps its inputs until `proceed` is called. Its parent sends it its options. */
 import { once } from 'node:events';
-import { bidiStream, defineService, implement, silentLogger, unary, Worker } from '../../../src/index.js';
+import { bidiStream, clientStream, defineService, implement, silentLogger, unary, Worker } from '../../../src/index.js';
 
 export type Sized = { readonly length: number };
 
 export const Holder = defineService('holder', {
   keep: unary<Sized, number>(),
   measure: bidiStream<Sized, number>(),
+  /** Both return the number of messages. */
+  collect: clientStream<Sized, number>(),
+  drop: clientStream<Sized, number>(),
   /** The number of `keep` handlers that have started. */
   kept: unary<void, number>(),
   proceed: unary<void, void>(),
@@ -24,6 +27,16 @@ if (process.argv[2] === 'serve') {
     },
     async *measure(messages) {
       for await (const message of messages) yield message.length;
+    },
+    async collect(messages) {
+      const all = await Array.fromAsync(messages);
+      await proceeding.promise;
+      return all.length;
+    },
+    async drop(messages) {
+      let count = 0;
+      for await (const _ of messages) count += 1;
+      return count;
     },
     kept: () => kept,
     proceed: () => proceeding.resolve(),

@@ -8,28 +8,49 @@ import { Holder } from './small-heap-program.js';
 /** It takes 2 MB on the heap, and half as much on the wire. */
 const TEXT = `ą${'a'.repeat(1_000_000)}`;
 const CALLS_MAX = 100;
+/** It takes 1 MB on the heap, and 16 kB on the wire. */
+const ROWS = Array.from({ length: 16_000 }, () => ({}));
+
+let cluster: Cluster;
+let client: ClusterClient;
+let worker: ChildProcess;
+
+async function start(heapMiB: number): Promise<void> {
+  cluster = await Cluster.local({ workers: 0, services: [], logger: silentLogger });
+  client = await cluster.client({ retry: { attemptsMax: 1 }, rpc: { timeoutMs: 180_000, silenceMs: 60_000 } });
+  const execArgv = [`--max-old-space-size=${heapMiB}`];
+  worker = fork(new URL('small-heap-program.js', import.meta.url), ['serve'], { execArgv });
+  worker.send({ join: cluster.addresses, listen: '127.0.0.1:0', tls: await cluster.tls('worker', 'small') });
+  await client.service(Holder).kept(undefined, { waitForReady: true });
+}
+
+async function stop(): Promise<void> {
+  const hasSurvived = worker.kill('SIGKILL');
+  if (hasSurvived) await once(worker, 'exit');
+  await cluster.close();
+  expect(hasSurvived).to.equal(true);
+}
+
+const reason = (error: RpcError): string => error.reason;
+
+describe('a worker with a heap of 256 MiB', () => {
+  beforeEach(() => start(256));
+  afterEach(stop);
+
+  it('rejects some uploads whose handlers collect their messages, and then reads one of four times its heap', async () => {
+    const holder = client.service(Holder);
+    const uploads = Array.from({ length: 50 }, () => holder.collect(Array(10).fill(ROWS)).catch(reason));
+    // No handler returns before this, so the uploads cannot all fit.
+    expect(await Promise.race(uploads)).to.equal('OVERLOADED');
+    await holder.proceed();
+    expect(new Set(await Promise.all(uploads))).to.deep.equal(new Set([10, 'OVERLOADED']));
+    expect(await holder.drop(Array(1_024).fill(ROWS))).to.equal(1_024);
+  });
+});
 
 describe('a worker with a heap of 64 MiB', () => {
-  let cluster: Cluster;
-  let client: ClusterClient;
-  let worker: ChildProcess;
-
-  beforeEach(async () => {
-    cluster = await Cluster.local({ workers: 0, services: [], logger: silentLogger });
-    client = await cluster.client({ retry: { attemptsMax: 1 }, rpc: { timeoutMs: 180_000, silenceMs: 60_000 } });
-    const execArgv = ['--max-old-space-size=64'];
-    worker = fork(new URL('small-heap-program.js', import.meta.url), ['serve'], { execArgv });
-    worker.send({ join: cluster.addresses, listen: '127.0.0.1:0', tls: await cluster.tls('worker', 'small') });
-    await client.service(Holder).kept(undefined, { waitForReady: true });
-  });
-  afterEach(async () => {
-    const hasSurvived = worker.kill('SIGKILL');
-    if (hasSurvived) await once(worker, 'exit');
-    await cluster.close();
-    expect(hasSurvived).to.equal(true);
-  });
-
-  const reason = (error: RpcError): string => error.reason;
+  beforeEach(() => start(64));
+  afterEach(stop);
 
   it('rejects further streams while loops hold their last message, and lets those continue', async () => {
     const proceeding = Promise.withResolvers<void>();

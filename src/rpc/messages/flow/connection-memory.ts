@@ -129,7 +129,7 @@ export class ConnectionMemory {
   claimHeap(): HeapClaim | undefined {
     const budget = this.account?.budget;
     const rejection = () => this.reject('decoded replies', { maybeExecuted: true }, HEAP_SETTING);
-    return budget && new HeapClaim(budget, this.fingerprint, rejection);
+    return budget && new HeapClaim(budget.heap, this.fingerprint, rejection);
   }
 
   warnOfWait(): void {

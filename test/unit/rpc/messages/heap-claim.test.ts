@@ -9,7 +9,7 @@ import { MessageQueue } from '../../../../src/rpc/messages/queue.js';
 import { encodeMessage, joinedMessage } from '../../../../src/rpc/wire/message.js';
 import { lastDecoded } from '../../../../src/rpc/wire/weights.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
-import { BufferBudget, type Connection } from '../../../../src/transport/index.js';
+import { BufferBudget, type Connection, HeapBudget } from '../../../../src/transport/index.js';
 
 describe('the estimated heap of a decoded message', () => {
   const many = (item: () => unknown) => Array.from({ length: 1_000 }, item);
@@ -55,13 +55,91 @@ describe('a heap of 800 bytes', () => {
   ] as const) {
     it(name, () => {
       let used = 0;
-      const budget = new BufferBudget(1, { bytesMax: 800, usedBytes: () => used });
-      budget.holdDecoded('holder', heldBytes + 1_000);
-      budget.holdDecoded('holder', -1_000);
+      const budget = new HeapBudget({ bytesMax: 800, usedBytes: () => used, survivedBytes: () => 0 });
+      budget.hold('holder', heldBytes + 1_000);
+      budget.hold('holder', -1_000);
       used = usedBytes;
-      expect(budget.holdDecoded(peer, bytes)).to.equal(isAccepted);
+      expect(budget.hold(peer, bytes)).to.equal(isAccepted);
     });
   }
+});
+
+describe('the messages that handlers have received, in a heap of 80 MiB', () => {
+  const MiB = 2 ** 20;
+  let survivedMiB: number;
+  let measurements: number;
+  let budget: HeapBudget;
+  const claim = (peer = 'peer') => new HeapClaim(budget, peer, () => new Error('full'));
+
+  /** Returns how many of `count` messages of 1 MiB are accepted, if `keptMiB` of each survives. */
+  function receive(stream: HeapClaim, count: number, keptMiB: number): number {
+    for (let accepted = 0; accepted < count; accepted += 1) {
+      try {
+        stream.receive(MiB);
+      } catch {
+        return accepted;
+      }
+      survivedMiB += keptMiB;
+    }
+    return count;
+  }
+
+  beforeEach(() => {
+    survivedMiB = 20;
+    measurements = 0;
+    const survivedBytes = (): number => {
+      measurements += 1;
+      return survivedMiB * MiB;
+    };
+    budget = new HeapBudget({ bytesMax: 80 * MiB, usedBytes: () => 80 * MiB, survivedBytes });
+  });
+
+  for (const [name, startMiB, keptMiB, accepted] of [
+    ['may fill 75 % of it', 20, 1, 41],
+    ['count with the share that is kept', 20, 0.25, 161],
+    ['may take its reserve, however full it is', 65, 1, 11],
+    ['are unlimited if they are dropped, however full it is', 79, 0, 1_000],
+  ] as const) {
+    it(name, () => {
+      survivedMiB = startMiB;
+      expect(receive(claim(), 1_000, keptMiB)).to.equal(accepted);
+    });
+  }
+
+  it('count after their stream has ended, also if they are seen to survive only later', () => {
+    for (let stream = 0; stream < 9; stream += 1) receive(claim(), 5, 0);
+    survivedMiB += 45;
+    expect(receive(claim(), 1, 0)).to.equal(0);
+  });
+
+  it('leave a second reserve to another certificate', () => {
+    receive(claim(), 1_000, 1);
+    expect(receive(claim('other'), 4, 1)).to.equal(4);
+  });
+
+  it('stop counting when their handler ends, although they have not been collected', () => {
+    const collector = claim();
+    receive(collector, 1_000, 1);
+    collector.release();
+    collector.release();
+    expect(receive(claim(), 1_000, 0)).to.equal(1_000);
+    expect(receive(claim(), 1_000, 1)).to.equal(11);
+  });
+
+  it('stop counting when they have been collected', () => {
+    const stream = claim();
+    receive(stream, 1_000, 1);
+    survivedMiB = 20;
+    expect(receive(stream, 1_000, 1)).to.equal(41);
+  });
+
+  it('are measured once per MiB, and never for a small stream', () => {
+    claim().receive(COUNTED_BYTES - 1);
+    expect(measurements).to.equal(0);
+    const stream = claim();
+    for (let count = 0; count < 4_096; count += 1) stream.receive(1_024);
+    expect(measurements).to.equal(4);
+  });
 });
 
 describe('the heap that the messages of a stream take', () => {
@@ -73,13 +151,13 @@ describe('the heap that the messages of a stream take', () => {
   beforeEach(() => {
     units = 0;
     isFull = false;
-    const holdDecoded = (_: string, bytes: number): boolean => {
+    const hold = (_: string, bytes: number): boolean => {
       if (bytes > 0 && isFull) return false;
       units += bytes / COUNTED_BYTES;
       return true;
     };
     queue = new MessageQueue(undefined, () => undefined);
-    queue.heap = new HeapClaim({ holdDecoded }, 'peer', () => new Error('full'));
+    queue.heap = new HeapClaim(Object.assign(new HeapBudget(), { hold }), 'peer', () => new Error('full'));
   });
 
   it('includes a message until the next one is delivered', async () => {
@@ -129,7 +207,11 @@ describe('the receive window of a worker with much buffer memory', () => {
     [128, 'closed'],
   ] as const) {
     it(`is ${window} with 10 MiB of unread messages and a heap of ${heapMiB} MiB`, () => {
-      const budget = new BufferBudget(2 ** 30, { bytesMax: heapMiB * 2 ** 20, usedBytes: () => 0 });
+      const budget = new BufferBudget(2 ** 30, {
+        bytesMax: heapMiB * 2 ** 20,
+        usedBytes: () => 0,
+        survivedBytes: () => 0,
+      });
       const connection = { buffers: budget.open({ peer: undefined, refuse: () => undefined }) } as Connection;
       const memory = new ConnectionMemory(connection, 'worker', {} as LimitLog);
       const windows = new ReceiveWindows(new SimulatedClock(), connection, memory, () => undefined);
