@@ -55,7 +55,7 @@ export interface PutResult {
 }
 
 export interface DeleteOptions extends WriteOptions {
-  /** Returns all the entries that were deleted. */
+  /** Returns all the entries that were deleted. A range is read first, and `timeoutMs` applies to each of those reads too. */
   readonly returnPrevious?: boolean | undefined;
 }
 

@@ -11,7 +11,7 @@ import { type CallContext, failedStream } from '../../rpc/index.js';
 import type { MetadataBackend } from '../backend.js';
 import type { DeleteOp, KvCommand, PutOp, RangeOp, TxnCommand } from '../protocol/command.js';
 import { omitsResults } from '../protocol/executed-command.js';
-import type { KeyRange, KeyValue } from '../protocol/key-value.js';
+import { isSingleKey, type KeyRange, type KeyValue } from '../protocol/key-value.js';
 import type {
   DeleteOptions,
   DeleteResult,
@@ -39,6 +39,7 @@ import { type CommandHost, type CommandRequest, runCommand } from './requests/co
 import type { ReplyTo, RunCommand } from './requests/command-reply.js';
 import { SessionManager } from './requests/session-manager.js';
 import { WriteQueue } from './requests/write-queue.js';
+import { type TakeHost, takeRange } from './take-range.js';
 import {
   leaseIdOf,
   type Transaction,
@@ -167,9 +168,12 @@ export class Metadata implements MetadataApi, AsyncDisposable {
 
   /** Deletes a key, or all selected keys. Below feature level 5, a call can delete at most 10,000 keys. */
   async delete(keys: KeySelector, options: DeleteOptions = {}): Promise<DeleteResult> {
-    const { returnPrevious = false } = WRITE_OPTIONS.read(options);
-    const command = { type: 'delete', range: keyRangeOf(keys), returnPrevious } as const;
-    const { answer, revision } = await this.writeWithResults(command, options);
+    const checked = WRITE_OPTIONS.read(options);
+    const { returnPrevious = false } = checked;
+    const range = keyRangeOf(keys);
+    const { answer, revision } = await (returnPrevious && !isSingleKey(range)
+      ? this.take(range, checked)
+      : this.writeWithResults({ type: 'delete', range, returnPrevious }, checked));
     return { revision, deleted: answer.deleted, previous: answer.previous.map((item) => new MetadataEntry(item)) };
   }
 
@@ -247,7 +251,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
    * ```
    */
   async txn(transaction: Transaction, options: WriteOptions = {}): Promise<TransactionResult> {
-    const { answer, revision } = await this.writeWithResults(txnCommandOf(transaction), options);
+    const { answer, revision } = await this.writeWithResults(txnCommandOf(transaction), WRITE_OPTIONS.read(options));
     return transactionResultOf(answer, revision);
   }
 
@@ -365,21 +369,33 @@ export class Metadata implements MetadataApi, AsyncDisposable {
     return runCommand(this.host, { command, retry: 'idempotent', consistency, priority: 'normal', timeoutMs, signal });
   }
 
+  private take(range: KeyRange, checked: WriteOptions): Promise<ReplyTo<DeleteOp>> {
+    const host: TakeHost = {
+      clock: this.deps.clock,
+      histories: this.host.histories,
+      omitted: this.omittedResults(checked),
+      read: (keys) => this.read(keys, readOptionsOf(checked), false),
+      write: (command) => this.writeWithResults(command, checked),
+    };
+    return takeRange(host, range, this.timeoutOf(checked));
+  }
+
   private async writeWithResults<Command extends DeleteOp | TxnCommand>(
     command: Command,
-    given: WriteOptions,
+    checked: WriteOptions,
   ): Promise<ReplyTo<Command>> {
-    const checked = WRITE_OPTIONS.read(given);
     const reply = await runCommand(this.host, this.writeRequestOf(command, checked));
-    if (!omitsResults(command, reply.answer)) return reply;
-    const options = { timeoutMs: checked.timeoutMs, signal: checked.signal, consistency: 'linearizable' } as const;
-    const omitted = new OmittedResults({
+    return omitsResults(command, reply.answer) ? await this.omittedResults(checked).complete(command, reply) : reply;
+  }
+
+  private omittedResults(checked: WriteOptions): OmittedResults {
+    const options = readOptionsOf(checked);
+    return new OmittedResults({
       range: async ({ range, limit, revision, keysOnly }) =>
         (await this.read(range, { ...options, limit, revision, keysOnly }, false)).answer,
       count: (range, revision) => this.countRange(range, { ...options, revision }),
       pages: (range, revision) => this.readPages(range, { ...options, revision }),
     });
-    return await omitted.complete(command, reply);
   }
 
   private write<Command extends KvCommand>(command: Command, options: WriteOptions): Promise<ReplyTo<Command>> {
@@ -414,6 +430,11 @@ async function* withEntries(pages: AsyncIterable<Page>): AsyncGenerator<RangeRes
 
 async function* entriesOf(pages: AsyncIterable<RangeResult>): AsyncGenerator<MetadataEntry, void, undefined> {
   for await (const { items } of pages) yield* items;
+}
+
+/** The options of the reads that belong to a write. */
+function readOptionsOf({ timeoutMs, signal }: WriteOptions): ReadOptions {
+  return { timeoutMs, signal, consistency: 'linearizable' };
 }
 
 function putResultOf({ answer, revision }: ReplyTo<PutOp>): PutResult {

@@ -20,7 +20,7 @@ import {
   type SessionStamp,
 } from '../protocol/command.js';
 import { decodeRequest } from '../protocol/command-decoder.js';
-import { omitsResults } from '../protocol/executed-command.js';
+import { deletesComparedRange, omitsResults } from '../protocol/executed-command.js';
 import {
   JOB_KEYS,
   type KeyRange,
@@ -539,7 +539,8 @@ export class KvMachine implements StateMachine {
     const reply = isPlain ? this.state.store.revision : this.reply(answer);
     // A director shortens a reply that exceeds a message.
     const isLarge = typeof reply !== 'number' && reply.length > LIMITS.kvReplyBytesMax;
-    if (isLarge || omitsResults(request.command, answer)) this.onOmission.emit(before);
+    if (isLarge || omitsResults(request.command, answer) || deletesComparedRange(request.command, answer))
+      this.onOmission.emit(before);
     return request.session === undefined ? reply : this.remember(request.session, request.origin === 'user', reply);
   }
 

@@ -58,6 +58,13 @@ export function omitsResults(command: KvCommand, answer: KvAnswer): boolean {
   return answer.replies.some((reply, at) => omitsResults(steps[at] as TxnStep, reply));
 }
 
+/** Whether keys were deleted on a condition for a range. If they are fewer than its caller has read, the history tells which. */
+export function deletesComparedRange(command: KvCommand, answer: KvAnswer): boolean {
+  if (command.type !== 'txn' || answer.type !== 'txn' || command.compare.every(({ range }) => range === undefined))
+    return false;
+  return isChange(answer) && executedOps(command, answer).every(({ type }) => type === 'delete');
+}
+
 function executedOps(step: TxnStep, reply: TxnOpReply | TxnReply): readonly TxnOp[] {
   if (step.type !== 'txn') return [step];
   const { succeeded, replies } = reply as TxnReply;

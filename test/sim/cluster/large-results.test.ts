@@ -29,7 +29,7 @@ describe('the history with the entries that a delete returns', () => {
     const { metadata } = cluster.client();
     const take = async () => {
       await fill(cluster, metadata, ['k/']);
-      return await cluster.run(metadata.delete({ prefix: 'k/' }, { returnPrevious: true }));
+      return await cluster.run(metadata.txn({ do: [{ delete: { prefix: 'k/' }, returnPrevious: true }] }));
     };
     await take();
     await cluster.clock.advance(65_000);

@@ -30,20 +30,30 @@ describe('results that exceed one reply', () => {
     });
   }
 
-  it('are all returned by a delete that is executed in steps', async () => {
-    await run(
-      cluster.leader.store.execute({
-        type: 'txn',
-        compare: [],
-        thenOps: [levelPut({ level: COMMAND_LEVEL, version: '' })],
-        elseOps: [],
-      }),
-    );
-    for (let from = 0; from < 12_000; from += 100)
-      await run(metadata.txn({ do: Array.from({ length: 100 }, (_, at) => ({ put: `k/n${from + at}`, value: '' })) }));
-    const { previous } = await run(metadata.delete({ prefix: 'k/' }, { returnPrevious: true }));
-    expect(new Set(previous.map(({ key }) => key)).size).to.equal(12_005);
-  });
+  for (const [name, take] of [
+    [
+      'a delete',
+      async () =>
+        (await run(metadata.delete({ prefix: 'k/' }, { returnPrevious: true }))).previous.map(({ key }) => key),
+    ],
+    ['a transaction', async () => String(await results({ delete: { prefix: 'k/' }, returnPrevious: true })).split(' ')],
+  ] as const) {
+    it(`are all returned by ${name} that is executed in steps`, async () => {
+      await run(
+        cluster.leader.store.execute({
+          type: 'txn',
+          compare: [],
+          thenOps: [levelPut({ level: COMMAND_LEVEL, version: '' })],
+          elseOps: [],
+        }),
+      );
+      for (let from = 0; from < 12_000; from += 100)
+        await run(
+          metadata.txn({ do: Array.from({ length: 100 }, (_, at) => ({ put: `k/n${from + at}`, value: '' })) }),
+        );
+      expect(new Set(await take()).size).to.equal(12_005);
+    });
+  }
 
   it('do not include what an earlier delete of the transaction has removed', async () => {
     expect(await results({ delete: 'k/3' }, { delete: { prefix: 'k/' }, returnPrevious: true })).to.deep.equal([
