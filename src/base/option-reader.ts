@@ -19,12 +19,21 @@ export class OptionReader {
   private readonly reason: 'INPUT_INVALID' | 'KV_INVALID' | 'OPTION_INVALID';
   private readonly rules: ReadonlyMap<string, OptionRule>;
   private readonly namesByStem: ReadonlyMap<string, string>;
+  private readonly adviceByStem: ReadonlyMap<string, string>;
 
-  /** @param reason the reason of thrown errors; `OPTION_INVALID` gives a `FlotillaError`, the others an `RpcError` */
-  constructor(reason: OptionReader['reason'], rules: Readonly<Record<string, OptionRule>>) {
+  /**
+   * @param reason the reason of thrown errors; `OPTION_INVALID` gives a `FlotillaError`, the others an `RpcError`
+   * @param misplaced the advice for options of related methods, which are rejected unless they have a rule here
+   */
+  constructor(
+    reason: OptionReader['reason'],
+    rules: Readonly<Record<string, OptionRule>>,
+    misplaced: Readonly<Record<string, string>> = {},
+  ) {
     this.reason = reason;
     this.rules = new Map(Object.entries(rules));
     this.namesByStem = new Map(Object.keys(rules).map((name) => [stemOf(name), name]));
+    this.adviceByStem = new Map(Object.entries(misplaced).map(([name, advice]) => [stemOf(name), advice]));
   }
 
   /** Returns a copy, which later changes of `options` do not affect. `null` means the same as `undefined`. */
@@ -70,9 +79,15 @@ export class OptionReader {
       if (value !== undefined) copy[name] = value === null ? undefined : this.parse(name, rule, value);
       return;
     }
-    const meant = this.namesByStem.get(stemOf(name));
-    if (meant !== undefined && value !== undefined && value !== null && given[meant] === undefined) {
+    if (value === undefined || value === null) return;
+    const stem = stemOf(name);
+    const meant = this.namesByStem.get(stem);
+    if (meant !== undefined && given[meant] === undefined) {
       throw this.error(`there is no option ${JSON.stringify(name)}; did you mean ${meant}?`);
+    }
+    const advice = this.adviceByStem.get(stem);
+    if (meant === undefined && advice !== undefined && value !== false) {
+      throw this.error(`there is no option ${JSON.stringify(name)} here; ${advice}`);
     }
   }
 

@@ -30,7 +30,7 @@ import { Histories } from './history.js';
 import { checkedKey, type KeySelector, keyOf, keyRangeOf } from './keys.js';
 import { MetadataLease } from './lease.js';
 import { OmittedResults } from './omitted-results.js';
-import { LOCK_OPTIONS, limitOf, READ_OPTIONS, WRITE_OPTIONS } from './options.js';
+import { DELETE_OPTIONS, LOCK_OPTIONS, limitOf, PUT_OPTIONS, READ_OPTIONS, WRITE_OPTIONS } from './options.js';
 import { MetadataElection } from './recipes/election.js';
 import { HeldLeases } from './recipes/held-leases.js';
 import { acquire, type LockOptions, MetadataLock, tryAcquire } from './recipes/lock.js';
@@ -72,7 +72,7 @@ export type OuterCall = Pick<CallContext, 'remainingMs' | 'signal'>;
  * session until it times out. If the outcome is still unknown then, the error has `maybeExecuted` set. Reads are
  * linearizable unless they request weaker consistency.
  *
- * Values and options are read when the call is made. An invalid or misspelt option fails with `KV_INVALID`.
+ * Values and options are read when the call is made. An invalid, misspelt or misplaced option fails with `KV_INVALID`.
  *
  * Keys are limited to 4 KiB and values to 2,000 KiB. Keys that begin with U+0000 are reserved for the cluster. Every
  * director holds the whole store in memory, so use it for configuration, coordination and small records.
@@ -156,7 +156,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
   /** Sets a key. */
   put(key: string, value: MetadataValue, options: PutOptions = {}): Promise<PutResult> {
     try {
-      const checked = WRITE_OPTIONS.read(options);
+      const checked = PUT_OPTIONS.read(options);
       const { returnPrevious = false } = checked;
       const lease = leaseIdOf(checked.lease);
       const command = { type: 'put', key: keyOf(key), value: bytesOfValue(value), lease, returnPrevious } as const;
@@ -168,7 +168,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
 
   /** Deletes a key, or all selected keys. Below feature level 5, a call can delete at most 10,000 keys. */
   async delete(keys: KeySelector, options: DeleteOptions = {}): Promise<DeleteResult> {
-    const checked = WRITE_OPTIONS.read(options);
+    const checked = DELETE_OPTIONS.read(options);
     const { returnPrevious = false } = checked;
     const range = keyRangeOf(keys);
     const { answer, revision } = await (returnPrevious && !isSingleKey(range)

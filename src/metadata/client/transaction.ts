@@ -3,7 +3,7 @@ import type { Comparison, Operator, TxnCommand, TxnOp } from '../protocol/comman
 import type { TxnOpReply, TxnReply } from '../protocol/reply.js';
 import { bytesOfValue, entryOf, MetadataEntry, type MetadataValue } from './entry.js';
 import { type KeySelector, keyOf, keyRangeOf } from './keys.js';
-import { limitOf, OPERATION_OPTIONS } from './options.js';
+import { limitOf, OPERATION_OPTIONS, TRANSACTION_OPTIONS } from './options.js';
 
 /**
  * A condition on one key; `is` is `=` by default. For a missing key, all numeric fields are 0 and value comparisons
@@ -64,6 +64,7 @@ export function txnCommandOf(transaction: Transaction): TxnCommand {
       throw RpcError.of('KV_INVALID', `a transaction has no "${name}"; did you mean "${meant}"?`);
     }
   }
+  TRANSACTION_OPTIONS.read({ ...transaction });
   return {
     type: 'txn',
     compare: (transaction.if ?? []).map(comparisonOf),
@@ -105,8 +106,8 @@ function onlyOneOf<Name extends string>(fields: object, names: readonly Name[], 
 }
 
 function opOf(given: TxnOperation): TxnOp {
-  const operation = OPERATION_OPTIONS.read(given);
-  onlyOneOf(operation, ['put', 'delete', 'get'], 'an operation');
+  const kind = onlyOneOf(given ?? {}, ['put', 'delete', 'get'], 'an operation');
+  const operation = OPERATION_OPTIONS[kind].read(given);
   if ('put' in operation) {
     const { put, value, lease, returnPrevious = false } = operation;
     return { type: 'put', key: keyOf(put), value: bytesOfValue(value), lease: leaseIdOf(lease), returnPrevious };

@@ -291,6 +291,40 @@ describe('the arguments of a call', () => {
       }
     });
 
+    it('are rejected by a key-value call that would ignore them, with the place where they belong', async () => {
+      const { metadata } = client;
+      const inTransaction = (operation: object) => (more: object) =>
+        metadata.txn({ do: [{ ...operation, ...more } as never] });
+      const cases: [object, (options: never) => Promise<unknown>][] = [
+        [{ returnPrevious: true, lease: 1, limit: 1 }, (options) => metadata.txn({ do: [{ delete: 'k' }] }, options)],
+        [{ returnPrevious: true, timeoutMs: 1 }, (more: object) => metadata.txn({ do: [{ delete: 'k' }], ...more })],
+        [{ limit: 1, revision: 1, lease: 1, withPrevious: true }, (options) => metadata.delete('k', options)],
+        [{ ttlMs: 100, ttl: 100, revision: 1, withPrevious: true }, (options) => metadata.put('k', 'v', options)],
+        [{ countOnly: true, fromRevision: 1 }, (options) => metadata.range('k', options)],
+        [{ revision: 1, returnPrevious: true, keysOnly: true }, async (options) => metadata.watch('k', options)],
+        [{ lease: 1 }, (options) => metadata.lock('l', options)],
+        [{ limit: 1, lease: 1 }, inTransaction({ delete: 'k' })],
+        [{ ttlMs: 100 }, inTransaction({ put: 'k', value: 'v' })],
+        [{ revision: 1, returnPrevious: true }, inTransaction({ get: 'k' })],
+      ];
+      await cluster.run(metadata.put('k', 'kept'));
+      for (const [misplaced, call] of cases) {
+        for (const [name, value] of Object.entries(misplaced)) {
+          const error = await cluster.run(failureOf(call({ [name]: value } as never)));
+          expect(error, String(call)).to.include({ reason: 'KV_INVALID', maybeExecuted: false });
+          expect(error.message).to.include(`no option "${name}" here; it belongs to`);
+        }
+      }
+      expect((await cluster.run(metadata.get('k')))?.text()).to.equal('kept');
+    });
+
+    it('may be shared by key-value calls if they do not change a result', async () => {
+      const { metadata } = client;
+      const shared = { timeoutMs: 5_000, priority: 'low', consistency: 'linearizable', returnPrevious: false } as const;
+      await cluster.run(metadata.txn({ do: [{ put: 'k', value: 'v' }] }, shared));
+      expect((await cluster.run(metadata.get('k', shared)))?.text()).to.equal('v');
+    });
+
     it('apply to count and entries as to range', async () => {
       const { metadata } = client;
       const { revision } = await cluster.run(metadata.put('first', ''));
