@@ -18,6 +18,8 @@ export class HeapBudget {
   /** How much of that they can have kept: what the survivors of garbage collections have grown by meanwhile. */
   private keptBytes = 0;
   private survivedBytes = 0;
+  /** The survivors that ended handlers have kept, and that V8 has not collected yet. */
+  private garbageBytes = 0;
   private unmeasuredBytes = Number.POSITIVE_INFINITY;
 
   constructor(heap: Heap = UNLIMITED) {
@@ -40,7 +42,9 @@ export class HeapBudget {
     this.unmeasuredBytes += bytes;
     if (this.unmeasuredBytes >= MEASURED_BYTES) this.measure();
     const exceedsReserve = this.keptBytes > this.reserveBytes;
-    if (exceedsReserve && this.survivedBytes > this.limitFor(this.received.of(fingerprint))) return false;
+    // Without this discount, all streams would fail before V8 has noticed that the first failures have made room.
+    const liveBytes = this.survivedBytes - Math.min(this.garbageBytes, this.reserveBytes);
+    if (exceedsReserve && liveBytes > this.limitFor(this.received.of(fingerprint))) return false;
     this.receivedBytes += bytes;
     this.received.add(fingerprint, bytes);
     return true;
@@ -50,13 +54,16 @@ export class HeapBudget {
   forget(fingerprint: string, bytes: number): void {
     this.receivedBytes -= bytes;
     this.received.add(fingerprint, -bytes);
-    this.keptBytes = Math.min(this.keptBytes, this.receivedBytes);
+    const droppedBytes = Math.max(0, this.keptBytes - this.receivedBytes);
+    this.keptBytes -= droppedBytes;
+    this.garbageBytes += droppedBytes;
   }
 
   private measure(): void {
     const survivedBytes = this.heap.survivedBytes();
     const keptBytes = this.keptBytes + survivedBytes - this.survivedBytes;
     this.keptBytes = Math.max(0, Math.min(keptBytes, this.receivedBytes));
+    if (survivedBytes < this.survivedBytes) this.garbageBytes = 0;
     this.survivedBytes = survivedBytes;
     this.unmeasuredBytes = 0;
   }

@@ -126,6 +126,17 @@ describe('the messages that handlers have received, in a heap of 80 MiB', () => 
     expect(receive(claim(), 1_000, 1)).to.equal(11);
   });
 
+  it('make room for the remaining streams when a handler ends, but only once', () => {
+    const [first, second] = [claim(), claim()];
+    receive(first, 20, 1);
+    receive(second, 1_000, 1);
+    first.release();
+    expect(receive(second, 5, 1)).to.equal(5);
+    survivedMiB -= 20;
+    receive(second, 1_000, 1);
+    expect(survivedMiB).to.equal(61);
+  });
+
   it('stop counting when they have been collected', () => {
     const stream = claim();
     receive(stream, 1_000, 1);
