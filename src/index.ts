@@ -61,6 +61,8 @@ export {
   type ClusterClientOptions,
   type ClientStats,
   type ContextClient,
+  type Outcome,
+  type Scatter,
   type WorkerResult,
   type WorkerStats,
 } from './client/index.js';

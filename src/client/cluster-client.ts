@@ -35,6 +35,7 @@ import { ClusterCall } from './calls/call.js';
 import type { CallEnvironment } from './calls/environment.js';
 import { withShard } from './calls/pickers/owner.js';
 import { resumableStream } from './calls/resumable-stream.js';
+import { type Outcome, type Scatter, scatterOf, type TargetCall, TargetCalls } from './calls/scatter.js';
 import { streamReplies, streamReply } from './calls/stream.js';
 import { closedError } from './calls/waiting-calls.js';
 import { openParts } from './connect.js';
@@ -312,6 +313,20 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
    */
   capture(method: MethodRef, input: unknown): unknown {
     return this.deps.interceptors.length > 0 ? copyInput(method.definition.kind, input) : captureInput(method, input);
+  }
+
+  /** Calls every target with `call`, which makes a unary call of this client. @internal */
+  scatter<Target extends object, T>(
+    targets: readonly Target[],
+    options: ClusterCallOptions | undefined,
+    call: TargetCall<Target, T>,
+  ): Scatter<Target & Outcome<T>> {
+    return scatterOf(() => new TargetCalls(this.env, targets, options, call));
+  }
+
+  /** The default timeout of a call, by its priority. @internal */
+  get classTimeoutsMs(): CallEnvironment['classTimeoutsMs'] {
+    return this.env.classTimeoutsMs;
   }
 
   /** The id of the cluster that answers this client, which names the store's history. @internal */

@@ -20,6 +20,14 @@ import {
   withQueueBudget,
 } from '../rpc/index.js';
 import type { WorkerResult } from './calls/broadcast.js';
+import {
+  type Outcome,
+  type Scatter,
+  type ScatterScope,
+  scatterOf,
+  type TargetCall,
+  TargetCalls,
+} from './calls/scatter.js';
 import type { ClusterClient } from './cluster-client.js';
 
 declare module '../rpc/service.js' {
@@ -127,6 +135,22 @@ export class ContextClient implements Caller<ClusterCallOptions> {
     return this.replies({ method, input: inputs, options }, (client, captured, within) =>
       client.bidiStream(method, captured as Messages, within),
     );
+  }
+
+  /** Calls every target with `call`, which makes a unary call of this client. @internal */
+  scatter<Target extends object, T>(
+    targets: readonly Target[],
+    options: ClusterCallOptions | undefined,
+    call: TargetCall<Target, T>,
+  ): Scatter<Target & Outcome<T>> {
+    const { classTimeoutsMs, context } = this;
+    const scope = { clock: this.node.client.lifetime.clock, classTimeoutsMs, handlerDeadlineMs: context.deadline };
+    return scatterOf(() => new TargetCalls(scope, targets, options, call));
+  }
+
+  /** The default timeout of a call, by its priority. @internal */
+  get classTimeoutsMs(): ScatterScope['classTimeoutsMs'] {
+    return this.node.client.classTimeoutsMs;
   }
 
   /** Snapshots the input and options, and makes the call as soon as the client has its worker list. */

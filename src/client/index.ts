@@ -1,6 +1,7 @@
 export { type Filter, parseFilter, requiredTags, type Tags } from './balancing/filter.js';
 export { type Candidate, eligible, type PickContext, type Strategy, type Usability } from './balancing/strategy.js';
 export type { WorkerResult } from './calls/broadcast.js';
+export { type Outcome, type Scatter, scatterOf, TargetCalls } from './calls/scatter.js';
 export { ClusterClient } from './cluster-client.js';
 export { connectDirectors, connectWorkerRegistry } from './connect.js';
 export { CHAIN_HEADER, type ChainedContext, ContextClient } from './context-client.js';

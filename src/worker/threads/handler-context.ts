@@ -1,5 +1,5 @@
 import { types } from 'node:util';
-import type { ContextClient } from '../../client/index.js';
+import { type ContextClient, scatterOf, TargetCalls } from '../../client/index.js';
 import {
   type CallContext,
   type Caller,
@@ -91,7 +91,7 @@ class LazyMembers implements ProxyHandler<CallContext> {
       case 'remainingMs':
         return () => remainingMs(deadline, systemClock);
       case 'client':
-        return threadClient(this.fetch<ContextClient>(name), { clock: systemClock, ended: channel.signal });
+        return threadClient(this.fetch<ContextClient>(name), { clock: systemClock, ended: channel.signal }, deadline);
       case 'drainSignal':
       case 'values':
         return this.fetch(name);
@@ -124,7 +124,11 @@ class LazyMembers implements ProxyHandler<CallContext> {
 }
 
 /** Schemas and synchronous generators cannot be passed to the main thread, so typed clients are created here. */
-function threadClient(client: ContextClient, lifetime: CallerLifetime): ContextClient {
+function threadClient(
+  client: ContextClient,
+  lifetime: CallerLifetime,
+  handlerDeadlineMs: number | undefined,
+): ContextClient {
   // The methods of a proxy are bound to it.
   const { unary, serverStream, clientStream, bidiStream, callWorker, callAllWorkers } = client;
   const caller: Caller<ClusterCallOptions> = {
@@ -147,6 +151,10 @@ function threadClient(client: ContextClient, lifetime: CallerLifetime): ContextC
   };
   const own: Partial<ContextClient> = {
     service: (service) => serviceClient(service, caller),
+    scatter: (targets, options, call) => {
+      const scope = { clock: lifetime.clock, classTimeoutsMs: client.classTimeoutsMs, handlerDeadlineMs };
+      return scatterOf(() => new TargetCalls(scope, targets, options, call));
+    },
     callWorker: (method, input, filter, options) => callWorker(method, input, filter, withoutCopy(options)),
     callAllWorkers: (method, input, filter, options) => callAllWorkers(method, input, filter, withoutCopy(options)),
   };
