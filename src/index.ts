@@ -63,6 +63,7 @@ export {
   type ContextClient,
   type Outcome,
   type Scatter,
+  type ServiceScatter,
   type WorkerResult,
   type WorkerStats,
 } from './client/index.js';

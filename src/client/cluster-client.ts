@@ -15,8 +15,8 @@ import {
   capturingChain,
   copyInput,
   endCapture,
+  failedCall,
   failedStream,
-  hasStreamResult,
   type InterceptingCaller,
   type Messages,
   type MethodRef,
@@ -26,16 +26,25 @@ import {
   type Service,
   type ServiceClient,
   serviceClient,
+  workerOptionError,
 } from '../rpc/index.js';
 import { assembleClient, type ClusterClientDependencies } from './assemble.js';
 import { noWorker } from './balancing/no-worker.js';
 import { advertisedBy } from './balancing/router.js';
-import { broadcast, type WorkerResult } from './calls/broadcast.js';
+import { broadcast, type ServiceScatter, serviceScatter, type WorkerResult } from './calls/broadcast.js';
 import { ClusterCall } from './calls/call.js';
 import type { CallEnvironment } from './calls/environment.js';
+import { withNamedWorker } from './calls/named-worker.js';
 import { withShard } from './calls/pickers/owner.js';
 import { resumableStream } from './calls/resumable-stream.js';
-import { type Outcome, type Scatter, scatterOf, type TargetCall, TargetCalls } from './calls/scatter.js';
+import {
+  type Gathering,
+  type Outcome,
+  type Scatter,
+  scatterOf,
+  type TargetCall,
+  TargetCalls,
+} from './calls/scatter.js';
 import { streamReplies, streamReply } from './calls/stream.js';
 import { closedError } from './calls/waiting-calls.js';
 import { openParts } from './connect.js';
@@ -57,6 +66,7 @@ import type { RemoteWorker } from './workers/remote-worker.js';
  *
  * - *Calls by definition*: `service` returns the typed client of a service. That client uses `unary`, `serverStream`,
  *   `clientStream` and `bidiStream`, which you only need to call yourself when you have no service definition.
+ *   `all` returns a typed client that calls every worker.
  * - *Calls by name*: `callWorker` calls one worker, `callAllWorkers` calls every worker that matches.
  * - *The cluster*: `registry`, `workers` and `stats` return immediately from local state. `status`, `members`, `admin`
  *   and `metadata` send requests to directors.
@@ -152,6 +162,14 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   }
 
   /**
+   * Returns a typed client whose methods call every worker that matches, like {@link callAllWorkers}:
+   * `await client.all(Text).count({ text }, { timeoutMs: 200 })`. Their result can also be read with `for await`.
+   */
+  all<M extends Methods>(service: Service<M>): ServiceScatter<M> {
+    return serviceScatter(service, (method, input, options) => this.gather(method, input, options));
+  }
+
+  /**
    * Calls a unary method by its full name, `service.method`. Whether it is idempotent is taken from the registry.
    *
    * @param filter the workers that may serve the call; overrides `options.filter`
@@ -172,7 +190,8 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   /**
    * Calls a unary method once at every worker of its service that matches. Resolves to one result per worker, sorted by
    * worker id; the list is empty when the filter matches none. A worker's failure is part of its result, also if it is
-   * draining or lacks the method. A worker whose lease has expired counts only if it answers a ping.
+   * draining or lacks the method. A worker whose lease has expired counts only if it answers a ping. `timeoutMs`
+   * is the time budget of a {@link Scatter}.
    *
    * @throws RpcError `NO_WORKER` when no worker has the service, `METHOD_UNKNOWN`, `KIND_MISMATCH`, `CLOSED`,
    *   `INPUT_INVALID` (options); FlotillaError `FILTER_INVALID`
@@ -183,13 +202,20 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     filter?: string,
     options?: ClusterCallOptions,
   ): Promise<WorkerResult[]> {
+    const ref = this.env.router.advertised(method) ?? { name: method, definition: UNADVERTISED };
+    return await (await this.gather(ref, input, withFilter(options, filter))).entries();
+  }
+
+  /** Starts the calls of `all` and `callAllWorkers`. @internal */
+  async gather(method: MethodRef, input: unknown, given?: ClusterCallOptions): Promise<Gathering<WorkerResult>> {
     if (this.env.closed || this.isDraining) throw closedError();
-    const checked = withFilter(options, filter);
+    const options = CALL_OPTIONS.read(given);
+    if (options.worker !== undefined) throw workerOptionError('a call of all workers');
+    if (method.definition.kind !== 'unary') throw kindMismatch(method);
     const { router } = this.env;
-    const ref = router.advertised(method);
-    if (ref === undefined) throw noWorker(router.route(method, undefined), router.known);
-    if (ref.definition.kind !== 'unary') throw kindMismatch(ref);
-    return await broadcast(this.env, this.lifetime, { method: ref, input, options: checked }, this.deps.interceptors);
+    if (router.advertised(method.name) === undefined)
+      throw noWorker(router.route(method.name, undefined), router.known);
+    return broadcast(this.env, this.lifetime, { method, input, options }, this.deps.interceptors);
   }
 
   /** Returns the workers that are known now, like `registry.workers(filter)`. */
@@ -368,13 +394,19 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     const { kind, isServedByDirectors } = method.definition;
     if (isServedByDirectors === true) return this.director.leader(method, input, options);
     if (kind === 'unary') return this.startUnary(method, input, options);
-    return (kind === 'clientStream' ? streamReply : streamReplies)(this.env, request);
+    try {
+      const routed = { ...request, options: withNamedWorker(method, options) };
+      return (kind === 'clientStream' ? streamReply : streamReplies)(this.env, routed);
+    } catch (error) {
+      return failedCall(kind, error);
+    }
   }
 
   private startUnary(method: MethodRef, input: unknown, options: ClusterCallOptions | undefined): Promise<unknown> {
     try {
+      const routed = withNamedWorker(method, options);
       const message = beginCapture(input, method);
-      const result = new ClusterCall(this.env, method, message, options).start();
+      const result = new ClusterCall(this.env, method, message, routed).start();
       endCapture(message);
       return result;
     } catch (error) {
@@ -406,8 +438,7 @@ function withFilter(options: ClusterCallOptions | undefined, filter: string | un
 }
 
 function rejectAsClosed({ method }: ClientRequest): Promise<unknown> | AsyncIterable<unknown> {
-  const error = operationErrorFrom(closedError());
-  return hasStreamResult(method.definition.kind) ? failedStream(error) : Promise.reject(error);
+  return failedCall(method.definition.kind, closedError());
 }
 
 function isWorkerUnary({ definition }: MethodRef): boolean {

@@ -19,8 +19,9 @@ import {
   withInheritedHeaders,
   withQueueBudget,
 } from '../rpc/index.js';
-import type { WorkerResult } from './calls/broadcast.js';
+import { type ServiceScatter, serviceScatter, type WorkerResult } from './calls/broadcast.js';
 import {
+  type Gathering,
   type Outcome,
   type Scatter,
   type ScatterScope,
@@ -81,6 +82,18 @@ export class ContextClient implements Caller<ClusterCallOptions> {
   /** Returns the typed client of a service. */
   service<M extends Methods>(service: Service<M>): ServiceClient<M, ClusterCallOptions> {
     return serviceClient(service, this);
+  }
+
+  /** Returns a typed client whose methods call every worker that matches, as `ClusterClient.all`. */
+  all<M extends Methods>(service: Service<M>): ServiceScatter<M> {
+    return serviceScatter(service, (method, input, options) => this.gather(method, input, options));
+  }
+
+  /** Starts the calls of {@link all}. @internal */
+  async gather(method: MethodRef, input: unknown, options?: ClusterCallOptions): Promise<Gathering<WorkerResult>> {
+    return await this.whenReady(method, input, options, (client, captured, within) =>
+      client.gather(method, captured, within),
+    );
   }
 
   /** Calls a unary method by its full name, as `ClusterClient.callWorker`. */

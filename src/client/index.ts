@@ -1,6 +1,13 @@
-export { type Filter, parseFilter, requiredTags, type Tags } from './balancing/filter.js';
+export {
+  type Filter,
+  parseFilter,
+  parseWorkerFilter,
+  requiredTags,
+  type Tags,
+  type WorkerFilter,
+} from './balancing/filter.js';
 export { type Candidate, eligible, type PickContext, type Strategy, type Usability } from './balancing/strategy.js';
-export type { WorkerResult } from './calls/broadcast.js';
+export { type ServiceScatter, serviceScatter, type WorkerResult } from './calls/broadcast.js';
 export { type Outcome, type Scatter, scatterOf, TargetCalls } from './calls/scatter.js';
 export { ClusterClient } from './cluster-client.js';
 export { connectDirectors, connectWorkerRegistry } from './connect.js';

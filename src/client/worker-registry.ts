@@ -6,7 +6,7 @@ import {
   type WorkerTable,
   workerWeight,
 } from '../registry/index.js';
-import { parseFilter } from './balancing/filter.js';
+import { parseWorkerFilter } from './balancing/filter.js';
 import type { RoutedWorker } from './balancing/route.js';
 import { Router } from './balancing/router.js';
 import { type Strategy, USABILITY, type Usability } from './balancing/strategy.js';
@@ -65,8 +65,7 @@ export class WorkerRegistry implements AsyncDisposable {
   workers(filter?: string): readonly WorkerRecord[] {
     const workers = this.deps.table.list();
     if (filter === undefined) return workers;
-    const matches = parseFilter(filter);
-    return workers.filter((worker) => matches(worker.tags));
+    return workers.filter(parseWorkerFilter(filter));
   }
 
   /**

@@ -114,6 +114,11 @@ export interface ClusterCallOptions extends CallOptions {
   /** Which workers may serve the call: `role=worker,zone in (a,b),!draining`. */
   readonly filter?: string | undefined;
   /**
+   * The id of the only worker that may serve the call, also in retries. If that worker is absent, lacks the method or does not
+   * match `filter`, the call fails with `NO_WORKER`. Calls that cannot choose their worker, such as those of actors, reject it.
+   */
+  readonly worker?: string | undefined;
+  /**
    * Sends an idempotent unary call to a second worker if it has no answer after this time, in milliseconds. The first
    * reply wins, and the other attempt is cancelled. This uses the retry budget. By default no second attempt is made. A
    * value near the 95th percentile of the latency adds about 5 % of load and cuts tail latency. A smaller value adds

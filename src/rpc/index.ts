@@ -26,7 +26,7 @@ export {
   serviceClient,
 } from './caller.js';
 export { watchSignals } from './channel/call.js';
-export { CALL_OPTIONS, withQueueBudget } from './channel/call-options.js';
+export { CALL_OPTIONS, withQueueBudget, workerOptionError } from './channel/call-options.js';
 export { captureInput, capturingChain, copyInput } from './channel/capture.js';
 export { type ChannelLease, ChannelPool } from './channel/channel-pool.js';
 export { lossBehind } from './channel/connection-errors.js';
@@ -34,7 +34,7 @@ export type { ChannelCounters, ChannelState } from './channel/connection-manager
 export { Dialer, HANDSHAKES_MAX } from './channel/dialer.js';
 export type { InterceptingCaller } from './channel/interceptor-layer.js';
 export type { ChannelOptions, RetryOptions } from './channel/options.js';
-export { type CallerLifetime, failedStream, ownStream } from './channel/owned-stream.js';
+export { type CallerLifetime, failedCall, failedStream, ownStream } from './channel/owned-stream.js';
 export { CompleteRpcChannel as RpcChannel } from './channel/rpc-channel.js';
 export { stallTimer, withStallLimit } from './channel/stall-timer.js';
 export { checkReply } from './check-reply.js';
@@ -133,6 +133,7 @@ export {
   type MethodOptions,
   type Methods,
   methodName,
+  methodNames,
   type OutputOf,
   type Service,
   serverStream,

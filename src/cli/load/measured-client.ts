@@ -34,17 +34,22 @@ export class MeasuredClient {
   constructor(client: ClusterClient, period: TestPeriod, defaults: CallDefaults) {
     this.period = period;
     this.defaults = defaults;
-    const { unary, serverStream, clientStream, bidiStream, callAllWorkers, metadata } = client;
+    const { unary, serverStream, clientStream, bidiStream, gather, metadata } = client;
     client.unary = (method, input, options) =>
       this.recordOf(nameOf(method, input)).reply(
         () => unary.call(client, method, input, this.withFilter(options)),
         method.definition.isSharedPoll === true ? errorOfJob : undefined,
       );
-    client.callAllWorkers = (method, input, filter, options) =>
-      this.recordOf(`${method}/all`).reply(
-        () => callAllWorkers.call(client, method, input, filter, this.withFilter(options)),
-        (results) => results.find((result) => !result.ok)?.error,
+    client.gather = (method, input, options) => {
+      const begun = gather.call(client, method, input, this.withFilter(options));
+      const measured = this.recordOf(`${method.name}/all`).reply(
+        async () => await (await begun).entries(),
+        // A reader that leaves its loop early has what it needs.
+        (results) => results.filter((result) => !result.ok).find(({ error }) => error.code !== 'CANCELLED')?.error,
       );
+      measured.catch(() => undefined);
+      return begun;
+    };
     client.serverStream = (method, input, options) =>
       this.read(method, options, (_, own) => serverStream.call(client, method, input, own));
     client.bidiStream = (method, inputs, options) =>

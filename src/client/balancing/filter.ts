@@ -6,6 +6,14 @@ export type Tags = Readonly<Record<string, string>>;
 /** A parsed filter. It returns whether a worker with these tags may serve the call. */
 export type Filter = (tags: Tags) => boolean;
 
+/** A parsed filter that also knows the worker's id. */
+export type WorkerFilter = (worker: Subject) => boolean;
+
+interface Subject {
+  readonly id?: string;
+  readonly tags: Tags;
+}
+
 /**
  * Parses a worker filter: terms separated by commas, all of which must hold.
  *
@@ -24,19 +32,39 @@ export type Filter = (tags: Tags) => boolean;
  * @throws FlotillaError `FILTER_INVALID` with the position of the mistake
  */
 export function parseFilter(text: string): Filter {
+  const matches = parseWorkerFilter(text);
+  return (tags) => matches({ tags });
+}
+
+/**
+ * Like {@link parseFilter}, but the key `@id` has the worker's id as its value. So does `id`, unless the worker has such a tag.
+ *
+ * @throws FlotillaError `FILTER_INVALID`
+ */
+export function parseWorkerFilter(text: string): WorkerFilter {
   const parser = new FilterParser(text);
   const terms = parser.terms();
   const [first] = terms;
   if (first === undefined) return () => true;
   if (terms.length === 1) return first;
-  return (tags) => terms.every((term) => term(tags));
+  return (worker) => terms.every((term) => term(worker));
+}
+
+/** Narrows a filter to one worker. The condition comes last, so that an error has the position in the user's text. */
+export function withWorkerId(text: string | undefined, id: string): string {
+  return text === undefined || text.trim() === '' ? `${ID_KEY}=${id}` : `${text},${ID_KEY}=${id}`;
+}
+
+/** The id that {@link withWorkerId} has added to a filter. */
+export function workerIdIn(text: string | undefined): string | undefined {
+  return /(?:^|,)@id=([\w.-]+)$/.exec(text ?? '')?.[1];
 }
 
 /** Returns the tags, as `name=value`, that every worker matching a valid filter has. */
 export function requiredTags(text: string): string[] {
   const parser = new FilterParser(text);
   parser.terms();
-  return [...parser.required];
+  return [...parser.required].filter((tag) => !tag.startsWith(`${ID_KEY}=`));
 }
 
 class FilterParser {
@@ -48,8 +76,8 @@ class FilterParser {
     this.text = text;
   }
 
-  terms(): Filter[] {
-    const terms: Filter[] = [];
+  terms(): WorkerFilter[] {
+    const terms: WorkerFilter[] = [];
     this.skipSpace();
     if (this.at === this.text.length) return terms;
     for (;;) {
@@ -59,27 +87,27 @@ class FilterParser {
     }
   }
 
-  private term(): Filter {
+  private term(): WorkerFilter {
     if (this.accept('!')) {
       const key = this.word('a tag name after "!"');
-      return (tags) => !Object.hasOwn(tags, key);
+      return ({ tags }) => !Object.hasOwn(tags, key);
     }
     const key = this.word('a tag name');
     if (this.accept('!=')) {
       const value = this.value();
-      return (tags) => tagOf(tags, key) !== value;
+      return (worker) => valueAt(worker, key) !== value;
     }
     if (this.accept('=')) {
       this.accept('=');
       const value = this.value();
       this.required.add(`${key}=${value}`);
-      return (tags) => tagOf(tags, key) === value;
+      return (worker) => valueAt(worker, key) === value;
     }
-    if (this.at === this.text.length || this.text[this.at] === ',') return (tags) => Object.hasOwn(tags, key);
+    if (this.at === this.text.length || this.text[this.at] === ',') return ({ tags }) => Object.hasOwn(tags, key);
     return this.setTerm(key);
   }
 
-  private setTerm(key: string): Filter {
+  private setTerm(key: string): WorkerFilter {
     const start = this.at;
     const operator = WORD.test(this.text[this.at] ?? '') ? this.word('an operator') : '';
     const negated = operator === 'not';
@@ -88,14 +116,12 @@ class FilterParser {
     }
     const values = this.values();
     if (!negated && values.size === 1) this.required.add(`${key}=${[...values][0]}`);
-    return negated
-      ? (tags) => !Object.hasOwn(tags, key) || !values.has(tags[key] ?? '')
-      : (tags) => Object.hasOwn(tags, key) && values.has(tags[key] ?? '');
+    return (worker) => values.has(valueAt(worker, key)) !== negated;
   }
 
-  private values(): Set<string> {
+  private values(): Set<string | undefined> {
     this.expect('(', '"("');
-    const values = new Set([this.value()]);
+    const values = new Set<string | undefined>([this.value()]);
     while (!this.accept(')')) {
       this.expect(',', '"," or ")"');
       values.add(this.value());
@@ -150,8 +176,11 @@ class FilterParser {
   }
 }
 
-function tagOf(tags: Tags, key: string): string | undefined {
-  return Object.hasOwn(tags, key) ? tags[key] : undefined;
+function valueAt({ id, tags }: Subject, key: string): string | undefined {
+  if (key === ID_KEY) return id;
+  if (Object.hasOwn(tags, key)) return tags[key];
+  return key === 'id' ? id : undefined;
 }
 
+const ID_KEY = '@id';
 const WORD = /[A-Za-z0-9._\-/:@+*]/;

@@ -1,5 +1,6 @@
 import { nearest, RpcError } from '../../base/index.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
+import { workerIdIn } from './filter.js';
 import { filterAdvice } from './filter-advice.js';
 import type { WorkerRoute } from './route.js';
 
@@ -22,6 +23,12 @@ export function noWorker(
   if (workers.length > 0) {
     const message = `no worker that ${which} accepts calls at the moment (${workers.length} known)`;
     return RpcError.of('NO_WORKER', message + unreadyNote(workers) + missingNote(workers) + cause);
+  }
+  const id = workerIdIn(filterText);
+  const named = id === undefined ? undefined : all.find(({ record }) => record.id === id);
+  if (id !== undefined && named?.record.methods.some(({ name }) => name === method) !== true) {
+    const why = named === undefined ? 'is not in the cluster, so it cannot serve' : 'does not serve';
+    return RpcError.of('NO_WORKER', `worker ${id} ${why} ${method}${cause}`);
   }
   const names = servedNames(all);
   if (names.has(method)) {

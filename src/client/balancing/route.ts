@@ -1,6 +1,6 @@
 import type { WorkerRecord } from '../../registry/index.js';
 import { hasStreamResult } from '../../rpc/index.js';
-import { type Filter, parseFilter } from './filter.js';
+import { parseWorkerFilter, type WorkerFilter } from './filter.js';
 import { MethodLoad } from './load.js';
 import type { Standing } from './standing.js';
 import { type Candidate, USABILITY } from './strategy.js';
@@ -35,7 +35,7 @@ export interface WorkerRoute<L extends RoutedWorker = RoutedWorker> {
   /** The name of the method, empty for any. */
   readonly method: string;
   readonly filterText: string | undefined;
-  readonly filter: Filter;
+  readonly filter: WorkerFilter;
   /** Shared by all routes of the method. @internal */
   readonly load: MethodLoad;
   version: number;
@@ -59,7 +59,7 @@ export interface RouteChange<L extends RoutedWorker> {
 export class Route<L extends RoutedWorker> implements WorkerRoute<L> {
   readonly method: string;
   readonly filterText: string | undefined;
-  readonly filter: Filter;
+  readonly filter: WorkerFilter;
   readonly load: MethodLoad;
   version = -1;
   workers: readonly L[] = [];
@@ -75,7 +75,7 @@ export class Route<L extends RoutedWorker> implements WorkerRoute<L> {
     this.method = method;
     this.load = load;
     this.filterText = filterText;
-    this.filter = parseFilter(filterText ?? '');
+    this.filter = parseWorkerFilter(filterText ?? '');
   }
 
   /** Selects the route's workers from all workers. */
@@ -129,8 +129,8 @@ export class Route<L extends RoutedWorker> implements WorkerRoute<L> {
 }
 
 /** Whether a worker serves the method of a route and matches its filter. */
-export function matchesRoute({ tags, methods }: WorkerRecord, { filter, method }: WorkerRoute): boolean {
-  return filter(tags) && (method === '' || methods.some(({ name }) => name === method));
+export function matchesRoute(record: WorkerRecord, { filter, method }: WorkerRoute): boolean {
+  return filter(record) && (method === '' || record.methods.some(({ name }) => name === method));
 }
 
 /** Whether a worker's record is among the best descriptions. A demoted one may be a dead process of an earlier version. */

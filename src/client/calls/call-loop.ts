@@ -25,6 +25,7 @@ import { deadlineOf, timeoutUntil } from './deadline.js';
 import type { CallEnvironment } from './environment.js';
 import { Interruption } from './interruption.js';
 import { LostWorkers } from './lost-workers.js';
+import { shardedError } from './named-worker.js';
 import { BalancedPicker } from './pickers/balanced.js';
 import { knownOwner, OwnerPicker } from './pickers/owner.js';
 import type { CallView, Picker, Step } from './pickers/picker.js';
@@ -140,8 +141,8 @@ export class CallLoop implements CallView {
     const timeoutMs = timeoutUntil(this.deadlineMs, this.env.clock.nowMs());
     const given = this.options?.headers;
     const headers = slot === undefined ? given : Object.assign({}, given, { [SLOT_HEADER]: String(slot.id) });
-    // The channel must not wait for its one worker: the loop waits, for any worker.
-    const own = { waitForReady: false, timeoutMs, headers, queueBudget: this.budgetOf(kind) };
+    // The channel must not wait for its one worker: the loop waits, for any worker. The option `worker` is part of the route.
+    const own = { waitForReady: false, worker: undefined, timeoutMs, headers, queueBudget: this.budgetOf(kind) };
     return this.attempts.optionsFor(this.options === undefined ? own : Object.assign({}, this.options, own));
   }
 
@@ -234,6 +235,8 @@ export class CallLoop implements CallView {
       case 'awaitSlot':
         return this.switchTo(QueuedPicker).awaitSlot(error);
       case 'findOwner':
+        // A caller without the method's definition learns only now that it is sharded.
+        if (this.options?.worker !== undefined) return shardedError(this.method);
         // The attempts of another mode were part of the search, which only the deadline limits.
         if (this.picker.mode !== 'owner') this.attempts.resetCount();
         return this.switchTo(OwnerPicker).findOwner(error);

@@ -1,4 +1,4 @@
-import { parseFilter } from '../../client/index.js';
+import { parseWorkerFilter } from '../../client/index.js';
 import type { WorkerRecord } from '../../registry/index.js';
 import type { UnservedJobs } from '../protocol/obstacles.js';
 import type { BrokerDependencies } from './dependencies.js';
@@ -86,8 +86,7 @@ class ServingWorkers {
   missingFor(method: string, filter: string): UnservedJobs['missing'] | undefined {
     const serving = this.byMethod.get(method);
     if (serving === undefined) return this.services.has(serviceOf(method)) ? 'method' : 'service';
-    const matches = parseFilter(filter);
-    return serving.some(({ tags }) => matches(tags)) ? undefined : 'tags';
+    return serving.some(parseWorkerFilter(filter)) ? undefined : 'tags';
   }
 }
 

@@ -1,4 +1,4 @@
-import { type Filter, parseFilter } from '../../client/index.js';
+import { parseWorkerFilter, type WorkerFilter } from '../../client/index.js';
 import type { WorkerRecord } from '../../registry/index.js';
 import type { BrokerDependencies } from './dependencies.js';
 import type { MethodHealth } from './method-health.js';
@@ -28,7 +28,7 @@ export class WorkerPool {
   private readonly links: WorkerLinks;
   private readonly health: MethodHealth;
   private readonly method: string;
-  private readonly matches: Filter;
+  private readonly matches: WorkerFilter;
   /** In round-robin order. It may contain links that have no slot, which {@link findFree} removes. */
   private readonly free: Set<WorkerLink>;
   private readonly matching = new WeakMap<WorkerRecord, boolean>();
@@ -40,7 +40,7 @@ export class WorkerPool {
     this.links = links;
     this.health = health;
     this.method = method;
-    this.matches = parseFilter(kind.filter);
+    this.matches = parseWorkerFilter(kind.filter);
     this.free = new Set(links.byName.values());
   }
 
@@ -114,8 +114,8 @@ export class WorkerPool {
   includes(record: WorkerRecord): boolean {
     let isIncluded = this.matching.get(record);
     if (isIncluded === undefined) {
-      const { state, methods, tags } = record;
-      isIncluded = state === 'active' && methods.some(({ name }) => name === this.method) && this.matches(tags);
+      const { state, methods } = record;
+      isIncluded = state === 'active' && methods.some(({ name }) => name === this.method) && this.matches(record);
       this.matching.set(record, isIncluded);
     }
     return isIncluded;

@@ -1,12 +1,15 @@
 import { AsyncResource } from 'node:async_hooks';
 import {
   type Clock,
+  isNodeId,
   LIMITS,
   OPTION,
   OptionReader,
   type OptionRule,
   oneOf,
+  operationError,
   parseSize,
+  type RpcError,
   SIZE_FORMS,
   typeOf,
 } from '../../base/index.js';
@@ -38,6 +41,7 @@ export const CALL_OPTIONS = new OptionReader('INPUT_INVALID', {
   isInputTimed: OPTION.flag,
   ownerSignal: { expected: OPTION.signal.expected, parse: (value) => value },
   filter: { expected: 'a string such as "zone=a"', parse: (value) => (typeof value === 'string' ? value : undefined) },
+  worker: { expected: 'the id of a worker', parse: (value) => (isNodeId(value) ? value : undefined) },
   hedgeAfterMs: OPTION.duration,
   hashKey: OPTION.key,
   fairnessKey: {
@@ -55,6 +59,11 @@ export function withQueueBudget<Options extends CallOptions | undefined>(
   const limitMs = options?.queueTimeoutMs ?? definition.queueTimeoutMs;
   if (limitMs === undefined || options?.queueBudget !== undefined) return options;
   return { ...options, queueBudget: new QueueBudget(name, limitMs, clock.nowMs()) };
+}
+
+/** The error of a call that has the option `worker`, although it cannot choose its worker. */
+export function workerOptionError(call: string): RpcError {
+  return operationError('INPUT_INVALID', `the option worker does not apply to ${call}`);
 }
 
 /** Binds the callback to the caller's async context. It is called from a socket's, which all calls share. */

@@ -2,15 +2,9 @@
  * A call sends its input and options as they were when it was made, however long it waits and however often it is
  * retried. Every entry point captures them with the functions of this file.
  */
-import { hiddenData, isDate, isPromise, LIMITS, operationErrorFrom, shallowCopy } from '../../base/index.js';
+import { hiddenData, isDate, isPromise, LIMITS, shallowCopy } from '../../base/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
-import {
-  type ClientInterceptor,
-  type ClientInvoke,
-  type ClientRequest,
-  hasStreamInput,
-  hasStreamResult,
-} from '../interceptor.js';
+import { type ClientInterceptor, type ClientInvoke, type ClientRequest, hasStreamInput } from '../interceptor.js';
 import { captureMessage } from '../messages/encoding.js';
 import { isCollection } from '../messages/source-kinds.js';
 import type { MethodKind } from '../service.js';
@@ -18,7 +12,7 @@ import { hasRequest } from '../stream-input.js';
 import { isTypedArray } from '../wire/marks.js';
 import { CALL_OPTIONS } from './call-options.js';
 import { type InterceptingCaller, interceptorLayer, untilClosed } from './interceptor-layer.js';
-import { errorForCaller, failedStream, ownStream } from './owned-stream.js';
+import { errorForCaller, failedCall, ownStream } from './owned-stream.js';
 
 /**
  * Returns the entry point for calls that go through `interceptors`. `start` receives validated options and an encoded
@@ -74,12 +68,11 @@ function withPreparedInput<Options extends CallOptions>(
   next: ClientInvoke<Options>,
 ): ClientInvoke<Options> {
   return ({ method, input, options }) => {
-    const { kind } = method.definition;
     let request: Parameters<typeof next>[0];
     try {
       request = { method, options: CALL_OPTIONS.read(options), input: prepare(method, input) };
     } catch (error) {
-      return hasStreamResult(kind) ? failedStream(error) : Promise.reject(operationErrorFrom(error));
+      return failedCall(method.definition.kind, error);
     }
     return next(request);
   };

@@ -72,7 +72,8 @@ function needsOwner(source: unknown): boolean {
   return isProducer(source) && !isReopenable(source) && !(source instanceof Upload);
 }
 
-function failedCall(kind: MethodKind, error: unknown): Promise<unknown> | AsyncIterable<unknown> {
+/** The result of a call of any kind that fails before it starts. */
+export function failedCall(kind: MethodKind, error: unknown): Promise<unknown> | AsyncIterable<unknown> {
   return hasStreamResult(kind) ? failedStream(error) : Promise.reject(operationErrorFrom(error));
 }
 

@@ -1,6 +1,6 @@
 import { Listeners, operationErrorFrom, type RpcError, rejectAtCaller, type Settle } from '../../base/index.js';
 import type { CloseReason } from '../../transport/index.js';
-import type { Caller, CallOptions, MethodRef } from '../caller.js';
+import type { Caller, CallOptions, ClusterCallOptions, MethodRef } from '../caller.js';
 import { IdleWaiters } from '../idle-waiters.js';
 import type { ClientInvoke, ClientRequest } from '../interceptor.js';
 import { ClassLatency } from '../latency.js';
@@ -9,7 +9,7 @@ import type { Messages } from '../stream-input.js';
 import type { HelloAck } from '../wire/hello.js';
 import type { UnaryRequest } from './call.js';
 import { CallAdmission, canCarry } from './call-admission.js';
-import { CALL_OPTIONS, withQueueBudget } from './call-options.js';
+import { CALL_OPTIONS, withQueueBudget, workerOptionError } from './call-options.js';
 import { capturingChain } from './capture.js';
 import { type ClientConnection, targetName } from './connection.js';
 import { connectError } from './connection-errors.js';
@@ -20,6 +20,7 @@ import {
   ConnectionManager,
 } from './connection-manager.js';
 import type { ChannelOptions } from './options.js';
+import { failedCall } from './owned-stream.js';
 import { RetriedCall, type RetryHost } from './retried-call.js';
 import { StreamCalls } from './stream-calls.js';
 
@@ -353,6 +354,7 @@ export class CompleteRpcChannel implements Caller {
   }
 
   private dispatch({ method, input, options }: ClientRequest): Promise<unknown> | AsyncIterable<unknown> {
+    if (namesWorker(options)) return failedCall(method.definition.kind, workerOptionError(DIRECT_CALL));
     switch (method.definition.kind) {
       case 'unary':
         return this.unaryWithRetry(method, input, options);
@@ -366,6 +368,7 @@ export class CompleteRpcChannel implements Caller {
   }
 
   private unaryWithRetry(method: MethodRef, value: unknown, given: CallOptions | undefined): Promise<unknown> {
+    if (namesWorker(given)) return Promise.reject(workerOptionError(DIRECT_CALL));
     let input: unknown;
     try {
       input = beginCapture(value, method);
@@ -422,6 +425,12 @@ export class CompleteRpcChannel implements Caller {
     } else if (!this.streams.tryOnBulkConnection(current, captured)) proceed();
   }
 }
+
+function namesWorker(options: ClusterCallOptions | undefined): boolean {
+  return options?.worker !== undefined;
+}
+
+const DIRECT_CALL = 'a call of a director, or over a channel to one node';
 
 function isUnary({ definition }: MethodRef): boolean {
   return definition.kind === 'unary';

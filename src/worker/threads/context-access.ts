@@ -4,6 +4,7 @@ import {
   type BatchContext,
   type CallContext,
   type CallPeer,
+  type ClusterCallOptions,
   type JobCall,
   jobCallOf,
   type MethodRef,
@@ -73,6 +74,12 @@ function observed(client: ContextClient, onNestedCall: OnNestedCall): ContextCli
       return reply.finally(onNestedCall(typeof method === 'string' ? method : method?.name, name === 'clientStream'));
     };
   }
+  wrapper.gather = (method: MethodRef, input: unknown, options?: ClusterCallOptions) => {
+    const begun = client.gather(method, input, options);
+    const onEnd = onNestedCall(method.name, false);
+    if (onEnd !== undefined) begun.then((gathering) => gathering.entries()).then(onEnd, onEnd);
+    return begun;
+  };
   async function* read(method: string, replies: AsyncIterable<unknown>): AsyncGenerator<unknown> {
     const onEnd = onNestedCall(method, true);
     try {

@@ -1,5 +1,5 @@
 import { types } from 'node:util';
-import { type ContextClient, scatterOf, TargetCalls } from '../../client/index.js';
+import { type ContextClient, scatterOf, serviceScatter, TargetCalls } from '../../client/index.js';
 import {
   type CallContext,
   type Caller,
@@ -130,7 +130,7 @@ function threadClient(
   handlerDeadlineMs: number | undefined,
 ): ContextClient {
   // The methods of a proxy are bound to it.
-  const { unary, serverStream, clientStream, bidiStream, callWorker, callAllWorkers } = client;
+  const { unary, serverStream, clientStream, bidiStream, callWorker, callAllWorkers, gather } = client;
   const caller: Caller<ClusterCallOptions> = {
     unary: async (method, input, options) => await unary(withoutSchemas(method), input, withoutCopy(options)),
     serverStream: (method, input, options = {}) =>
@@ -151,6 +151,8 @@ function threadClient(
   };
   const own: Partial<ContextClient> = {
     service: (service) => serviceClient(service, caller),
+    all: (service) =>
+      serviceScatter(service, (method, input, options) => gather(withoutSchemas(method), input, withoutCopy(options))),
     scatter: (targets, options, call) => {
       const scope = { clock: lifetime.clock, classTimeoutsMs: client.classTimeoutsMs, handlerDeadlineMs };
       return scatterOf(() => new TargetCalls(scope, targets, options, call));

@@ -65,6 +65,14 @@ describe('a cluster over real QUIC sockets', () => {
     ]);
   });
 
+  it('calls all workers by definition, and then each of them by its id', async () => {
+    const results = client.all(Probe).whoami({}, { filter: 'id!=w2' });
+    const expected = ['w1', 'w3'].map((worker) => ({ worker, ok: true, value: worker }));
+    expect(await Array.fromAsync(results)).to.have.deep.members(expected);
+    expect(await results).to.deep.equal(expected);
+    for (const { id } of client.workers()) expect(await client.service(Probe).whoami({}, { worker: id })).to.equal(id);
+  });
+
   it('streams in both directions through the client', async () => {
     const text = client.service(Text);
     const words: string[] = [];

@@ -136,6 +136,17 @@ const JOBS = {
       all: all.map((result) => result.ok && result.value),
     };
   },
+  scattered: async (_: unknown, { client }: CallContext) => {
+    const all = client.all(Helper);
+    const lengths = all.length('ab');
+    const results = await Promise.all([
+      Array.fromAsync(lengths),
+      lengths,
+      all.wait(null),
+      client.scatter([{}], undefined, (_target, options) => client.service(Helper).wait(null, options)),
+    ]);
+    return results.flat().map((result) => (result.ok ? result.value : result.error.reason));
+  },
   ownService: async (depth: unknown, { client }: CallContext): Promise<unknown> => {
     const own = client.service(Jobs);
     if (depth !== 0) return await own.run({ job: 'ownService', input: Number(depth) - 1 });

@@ -134,6 +134,10 @@ function describeHandler(kind: 'threads' | 'processes'): void {
     });
   });
 
+  it('calls all workers, and has a partial answer before its own deadline', async () => {
+    expect(await pool.run('scattered', undefined, { timeoutMs: 2_500 })).to.deep.equal([2, 2, 'DEADLINE', 'DEADLINE']);
+  });
+
   it('calls its own service, also recursively, while other calls wait for its slot', async () => {
     const results = await Promise.all([0, 2, 0, 1].map((depth) => pool.run('ownService', depth)));
     expect(results).to.deep.equal(Array(4).fill(['a', 'b', 3, 9]));

@@ -9,7 +9,7 @@ import {
   type TimedCall,
 } from '../../../rpc/index.js';
 import { TRAFFIC_CLASSES, type TrafficClass } from '../../../transport/index.js';
-import type { Filter } from '../../balancing/filter.js';
+import type { WorkerFilter } from '../../balancing/filter.js';
 import { USABILITY } from '../../balancing/strategy.js';
 import type { RemoteWorker } from '../../workers/remote-worker.js';
 import type { QueueGroups } from './queue-groups.js';
@@ -82,7 +82,7 @@ export interface KeyList {
 /** A method's waiting calls that are eligible for the same workers: by priority, then round-robin by fairness key, then by age. */
 export class Subqueue {
   readonly key: string;
-  readonly filter: Filter;
+  readonly filter: WorkerFilter;
   /** The worker that the calls' `hashKey` maps to. */
   readonly pinned: RemoteWorker | undefined;
   readonly avoided: readonly RemoteWorker[];
@@ -103,7 +103,7 @@ export class Subqueue {
   };
   private turns = 0;
 
-  constructor(key: string, filter: Filter, pinned: RemoteWorker | undefined, avoided: readonly RemoteWorker[]) {
+  constructor(key: string, filter: WorkerFilter, pinned: RemoteWorker | undefined, avoided: readonly RemoteWorker[]) {
     this.key = key;
     this.filter = filter;
     this.pinned = pinned;
@@ -145,7 +145,7 @@ export class Subqueue {
   /** Whether a worker that serves the method may get these calls. */
   accepts(worker: RemoteWorker): boolean {
     if (worker.usability === USABILITY.failed || (this.pinned ?? worker) !== worker) return false;
-    return !this.avoided.includes(worker) && this.filter(worker.record.tags);
+    return !this.avoided.includes(worker) && this.filter(worker.record);
   }
 
   /** The list of a waiting call. */

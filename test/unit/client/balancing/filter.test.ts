@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import * as fc from 'fast-check';
 import { FlotillaError } from '../../../../src/base/index.js';
-import { parseFilter } from '../../../../src/client/balancing/filter.js';
+import { parseFilter, parseWorkerFilter, requiredTags, withWorkerId } from '../../../../src/client/balancing/filter.js';
 
 const TAGS = { role: 'worker', zone: 'a', gpu: '' };
 
@@ -97,5 +97,35 @@ describe('parseFilter', () => {
         },
       ),
     );
+  });
+});
+
+describe("a worker's id in a filter", () => {
+  const workers = [
+    { id: 'w1', tags: {} },
+    { id: 'w2', tags: { id: 'w1' } },
+    { id: 'w3', tags: { '@id': 'w1' } },
+  ] as const;
+  const matching = (filter: string): string[] => workers.filter(parseWorkerFilter(filter)).map(({ id }) => id);
+
+  it('is the value of id, unless the worker has such a tag', () => {
+    expect(['id=w1', 'id!=w1', 'id in (w2,w3)', 'id not in (w3)'].map(matching).map(String)).to.deep.equal([
+      'w1,w2',
+      'w3',
+      'w3',
+      'w1,w2',
+    ]);
+  });
+
+  it('does not count as a tag that is present', () => {
+    expect([matching('id'), matching('!id')]).to.deep.equal([['w2'], ['w1', 'w3']]);
+  });
+
+  it('cannot be replaced by a tag if a call names the worker', () => {
+    expect(workers.map(({ id }) => matching(withWorkerId(undefined, id)))).to.deep.equal([['w1'], ['w2'], ['w3']]);
+  });
+
+  it('adds no tag to the metrics of queues', () => {
+    expect(requiredTags(withWorkerId('zone=a', 'w1'))).to.deep.equal(['zone=a']);
   });
 });
