@@ -14,7 +14,7 @@ import type { WorkerHost } from '../worker/index.js';
 import { ActorHandle, type CopyObserver, type NextState } from './actor-handle.js';
 import type { ActorMethod, ActorSettings } from './api.js';
 import { chainOf, type MailboxCall, type Mailboxes, type NewCall } from './mailboxes.js';
-import type { ShardNeed } from './owners.js';
+import type { ShardNeed } from './needs.js';
 import { SaveResult } from './save-result.js';
 import { Snapshot } from './state/index.js';
 import { type ActorStore, decodeState, encodeState } from './store.js';

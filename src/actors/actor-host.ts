@@ -1,40 +1,30 @@
-import {
-  clusterError,
-  FlotillaError,
-  isPermanentRejection,
-  messageOrCause,
-  pause,
-  RpcError,
-  type Timer,
-} from '../base/index.js';
+import { RpcError, type Timer } from '../base/index.js';
+import type { ClusterClient } from '../client/index.js';
+import type { MetadataLease } from '../metadata/index.js';
 import {
   asRejection,
   type CallContext,
   type Implementation,
   isExemptFromShedding,
   type Service,
-  type UntypedHandler,
   unobserved,
 } from '../rpc/index.js';
-import { type Attachment, grantCommand, type WorkerHost } from '../worker/index.js';
+import { ShardAttachment } from '../shards/index.js';
+import type { WorkerHost } from '../worker/index.js';
 import type { Activation } from './activation.js';
 import { ActiveActors } from './active-actors.js';
 import type { ActorHandler, ActorMethod, ActorSettings } from './api.js';
 import { DeadlockDetector } from './deadlocks.js';
 import { type KeyedInput, shardOfKey } from './definition/index.js';
 import { Mailboxes } from './mailboxes.js';
-import { meets } from './owners.js';
+import { meets } from './needs.js';
 import { HANDOVER_MS, isOwnWork, type ShardHost } from './shard.js';
 import { ShardMembership } from './shard-membership.js';
 import { StreamDurations } from './stream-durations.js';
 import { subscribe } from './subscription.js';
 
-/** One actor type on one worker. It dispatches calls to their actors, and starts a new `ShardMembership` whenever one ends. */
-export class ActorHost implements Attachment, ShardHost {
-  readonly servesWhileDraining = true;
-  readonly handlers: Record<string, UntypedHandler> = {};
-  readonly worker: WorkerHost;
-  readonly settings: ActorSettings;
+/** One actor type on one worker. It dispatches calls to their actors. */
+export class ActorHost extends ShardAttachment<ShardMembership, ActorSettings> implements ShardHost {
   readonly busy = new Map<Activation, number>();
   readonly mailboxes: Mailboxes;
   readonly streamDurations = new StreamDurations();
@@ -44,27 +34,19 @@ export class ActorHost implements Attachment, ShardHost {
   yieldedAtMs = 0;
   sweeps = 0;
   readonly active = new ActiveActors();
-  private membership: ShardMembership | undefined;
-  /** Resolves when the latest membership has ended and its lease is revoked. */
-  private released: Promise<void> = Promise.resolve();
-  /** Why the last membership could not begin or has failed. */
-  private problem: { readonly message: string; readonly rejection: RpcError | undefined } | undefined;
-  private readonly stopping = new AbortController();
   /** Aborted when no call of this worker can need an actor any more. */
   private readonly callsEnded = new AbortController();
   /** During a drain, when its streams are cut. */
   private leavesAtMs: number | undefined;
   /** Set while a draining worker has a membership only to borrow shards. */
   private borrowing: Promise<void> | undefined;
-  private readonly settled = Promise.withResolvers<void>();
   /** The methods that {@link onCopied} has warned about. */
   private readonly costlyMethods = new Set<string>();
   private timer: Timer | undefined;
   private sweptAtMs = 0;
 
   constructor(worker: WorkerHost, settings: ActorSettings, service: Service, handlers: Record<string, ActorHandler>) {
-    this.worker = worker;
-    this.settings = settings;
+    super(worker, settings);
     this.mailboxes = new Mailboxes(settings.mailboxMax, worker.clock);
     this.deadlocks = new DeadlockDetector(worker, settings.name, this.mailboxes);
     this.internalService = this.deadlocks.service;
@@ -82,18 +64,10 @@ export class ActorHost implements Attachment, ShardHost {
     }
   }
 
-  start(): void {
+  override start(): void {
     this.sweptAtMs = this.worker.clock.nowMs();
     this.tick();
-    void this.maintainMembership();
-  }
-
-  ready(): Promise<void> {
-    return this.settled.promise;
-  }
-
-  onReadinessChange(): void {
-    this.membership?.wake();
+    super.start();
   }
 
   /** Does not wait for lingering shards: the server waits for their streams, and admits their calls meanwhile. */
@@ -122,16 +96,14 @@ export class ActorHost implements Attachment, ShardHost {
     );
   }
 
-  async close(): Promise<void> {
-    this.stopping.abort();
+  override close(): Promise<void> {
     this.callsEnded.abort();
     this.timer?.cancel();
-    if (this.membership === undefined) return;
-    this.membership.end();
-    // Without the revocation, the next owners wait for the lease to expire.
-    const waiting = new AbortController();
-    await Promise.race([this.released, pause(this.worker.clock, REVOKE_MS, waiting.signal)]);
-    waiting.abort();
+    return super.close();
+  }
+
+  protected newMembership({ metadata }: ClusterClient, lease: MetadataLease): ShardMembership {
+    return new ShardMembership(this, metadata, lease);
   }
 
   /** Returns the actor of a call, and activates it if needed. @throws RpcError `ACTOR_MOVED`, `INPUT_INVALID`, `OVERLOADED` */
@@ -170,110 +142,41 @@ export class ActorHost implements Attachment, ShardHost {
       return;
     }
     // The call is retried, and so asks again if this fails.
-    this.borrowing ??= this.runMembership(this.callsEnded.signal, { shard, leavesAtMs })
+    this.borrowing ??= this.rejoinToBorrow(shard, leavesAtMs)
       .catch((error: unknown) => (this.callsEnded.signal.aborted ? undefined : this.report(error)))
       .finally(() => {
         this.borrowing = undefined;
       });
   }
 
+  /** A draining worker needs a shard after its handover. */
+  private async rejoinToBorrow(shard: number, leavesAtMs: number): Promise<void> {
+    const { signal } = this.callsEnded;
+    const { metadata } = await this.worker.client();
+    if ((await metadata.count({ prefix: `${this.settings.prefix}owners/members/` }, { signal })) > 0) return;
+    await this.runMembership(signal, (membership) => {
+      membership.leave(leavesAtMs - this.worker.clock.nowMs());
+      membership.borrow(shard);
+    });
+  }
+
   private redirection(shard: number, context: CallContext): RpcError {
-    const { membership, problem, settings } = this;
-    if (problem?.rejection !== undefined && membership?.hasJoined !== true)
-      return asRejection(problem.rejection.copy());
+    const { membership, rejection, settings } = this;
+    if (rejection !== undefined) return rejection;
     const own = membership?.shards[shard];
     if (own?.isLingering === true) {
       const details = { waitMs: Math.max(0, own.lingersUntilMs - this.worker.clock.nowMs()) };
       const message = `shard ${shard} of ${settings.name} moves when its streams on worker ${this.worker.id} have ended`;
       return asRejection(RpcError.of('ACTOR_MOVED', message, { details }));
     }
-    const isCurrent = membership?.lease.isHeld === true;
-    const member = isCurrent ? membership.owners.memberOf(shard) : undefined;
+    const member = membership?.lease.isHeld === true ? membership.owners.memberOf(shard) : undefined;
     const need = { method: context.method.slice(settings.name.length + 1) };
     if (member !== undefined && !meets(member, need) && membership?.require(shard, need) === true) {
       const message = `shard ${shard} of ${settings.name} is moving from worker ${member.worker}, which lacks ${context.method}`;
       return asRejection(RpcError.of('ACTOR_MOVED', message));
     }
-    const owner = isCurrent ? membership.owners.claims.get(shard)?.worker : undefined;
-    const worker = owner === this.worker.id ? undefined : owner;
-    let why = worker === undefined ? 'is changing its owner' : `belongs to worker ${worker}`;
-    const unready = this.worker.unready();
-    if (worker === undefined && unready !== undefined) why += `; worker ${this.worker.id} is not ready: ${unready}`;
-    if (!isCurrent)
-      why = `is unknown to worker ${this.worker.id}, which has no lease (${problem?.message ?? 'it is waiting for the directors'})`;
-    const message = `shard ${shard} of ${settings.name} ${why}`;
-    return asRejection(RpcError.of('ACTOR_MOVED', message, worker === undefined ? {} : { details: { worker } }));
-  }
-
-  private async maintainMembership(): Promise<void> {
-    const { signal } = this.stopping;
-    while (!signal.aborted) {
-      try {
-        await this.runMembership(signal);
-      } catch (error) {
-        if (!signal.aborted) this.report(error);
-      }
-      await pause(this.worker.clock, this.problem?.rejection === undefined ? RETRY_MS : REJECTED_RETRY_MS, signal);
-    }
-  }
-
-  /** @param loan set if a draining worker needs a shard after its handover */
-  private async runMembership(signal: AbortSignal, loan?: { shard: number; leavesAtMs: number }): Promise<void> {
-    const { name, prefix, leaseMs } = this.settings;
-    const { metadata } = await this.worker.client();
-    if (loan !== undefined && (await metadata.count({ prefix: `${prefix}owners/members/` }, { signal })) > 0) return;
-    const lease = await metadata.lease(leaseMs, { signal, timeoutMs: leaseMs });
-    const released = Promise.withResolvers<void>();
-    let membership: ShardMembership | undefined;
-    try {
-      // Read under the lease, which is lost if the store begins a new history. Keys read earlier could be of the former one.
-      const owners = await metadata.range({ prefix: `${prefix}owners/` }, { signal });
-      if (signal.aborted) return;
-      membership = new ShardMembership(this, metadata, lease, owners);
-      this.membership = membership;
-      this.released = released.promise;
-      if (loan !== undefined) {
-        membership.leave(loan.leavesAtMs - this.worker.clock.nowMs());
-        membership.borrow(loan.shard);
-      }
-      await membership.run(() => {
-        this.problem = undefined;
-        this.settled.resolve();
-      });
-      if (lease.lost.aborted) this.worker.logger.warn({ type: name, leaseMs }, 'the actors have lost their lease');
-    } finally {
-      await lease.revoke().catch(() => undefined);
-      if (this.membership === membership) this.membership = undefined;
-      released.resolve();
-    }
-  }
-
-  /**
-   * Logs each problem once. A problem that needs an operator is returned to callers, so they do not wait for a timeout.
-   */
-  private report(error: unknown): void {
-    const { name, permissions } = this.settings;
-    let message = messageOrCause(error);
-    let rejection: RpcError | undefined;
-    const isDenied = error instanceof RpcError && error.reason === 'FORBIDDEN';
-    if (isDenied) {
-      message = `worker ${this.worker.id} lacks the permissions for the actors of ${name}; run \`${grantCommand(permissions)}\``;
-    }
-    // The next membership replaces a lost watch or lease.
-    const isLoss = error instanceof RpcError && ['KV_COMPACTED', 'KV_LEASE_UNKNOWN'].includes(error.reason);
-    if (error instanceof FlotillaError || (error instanceof RpcError && isPermanentRejection(error) && !isLoss)) {
-      // The reason tells a gateway that the message is for operators, and not for its users.
-      const denial = isDenied ? { reason: error.reason, details: error.details } : {};
-      rejection = clusterError('FAILED_PRECONDITION', message, { maybeExecuted: false, ...denial });
-      this.settled.resolve();
-    }
-    if (message !== this.problem?.message) {
-      this.worker.logger[rejection ? 'error' : 'warn'](
-        { type: name, error: message },
-        'the worker cannot serve actors',
-      );
-    }
-    this.problem = { message, rejection };
+    const { where, ...owner } = this.locate(shard);
+    return asRejection(RpcError.of('ACTOR_MOVED', `shard ${shard} of ${settings.name} ${where}`, owner));
   }
 
   /** Deactivates the actors that are stuck or idle. */
@@ -312,6 +215,3 @@ const KEY_CHARS_MAX = 512;
 /** A call with a state of this many objects takes several milliseconds. */
 const COSTLY_OBJECTS = 10_000;
 const TICK_MS_MAX = 1_000;
-const RETRY_MS = 100;
-const REJECTED_RETRY_MS = 1_000;
-const REVOKE_MS = 1_000;

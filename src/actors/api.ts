@@ -1,5 +1,6 @@
 import type { Duration } from '../base/index.js';
 import type { CallContext, Handler, InputOf } from '../rpc/index.js';
+import type { ShardSettings } from '../shards/index.js';
 import type { ActorMethods } from './definition/index.js';
 import type { ActorStore } from './store.js';
 
@@ -103,11 +104,7 @@ export interface ActorOptions<M extends ActorMethods, State> {
 }
 
 /** The validated options of an actor type, with defaults filled in. */
-export interface ActorSettings {
-  readonly name: string;
-  /** The prefix of the type's metadata keys. */
-  readonly prefix: string;
-  readonly permissions: readonly string[];
+export interface ActorSettings extends ShardSettings {
   readonly state: (key: string) => unknown;
   readonly store: ActorStore | undefined;
   readonly version: number;
@@ -115,9 +112,6 @@ export interface ActorSettings {
   readonly methods: readonly string[];
   readonly readOnly: readonly string[];
   readonly streamGraceMs: number;
-  /** Whether `leaseMs` is long only to allow for a debugger. */
-  readonly isEvictable: boolean;
-  readonly leaseMs: number;
   readonly idleMs: number;
   readonly handlerTimeoutMs: number;
   readonly mailboxMax: number;

@@ -95,9 +95,11 @@ export class DeadlockDetector {
     }
     const answers = [...byHost].slice(0, HOSTS_MAX).map(([host, ids]) => {
       const [instance = '', type = ''] = host.split('/');
-      return askWaiters(this.worker, instance, type, ids, ASK_TIMEOUT_MS).catch(() => []);
+      return this.worker
+        .askWorker(instance, methodRef(serviceOf(type), 'waiters'), ids, ASK_TIMEOUT_MS)
+        .catch(() => []);
     });
-    return (await Promise.all(answers)).flat();
+    return (await Promise.all(answers)).flat() as TurnWaiters[];
   }
 
   private answer(turnIds: readonly string[], { peer }: CallContext): TurnWaiters[] {
@@ -122,18 +124,6 @@ export class DeadlockDetector {
 interface WaitPath {
   readonly call: MailboxCall;
   readonly titles: readonly string[];
-}
-
-/** Asks a worker who waits for some of its turns. With no turns, it only shows that the worker is running. */
-export async function askWaiters(
-  worker: WorkerHost,
-  instance: string,
-  type: string,
-  turnIds: readonly string[],
-  timeoutMs: number,
-): Promise<TurnWaiters[]> {
-  const method = methodRef(serviceOf(type), 'waiters');
-  return (await worker.askWorker(instance, method, turnIds, timeoutMs)) as TurnWaiters[];
 }
 
 /** The name has a digest of the type, because the type itself may use up the length of a method name. */

@@ -1,6 +1,7 @@
 import type { Metadata } from '../metadata/index.js';
+import { listServices, Owners } from '../shards/index.js';
 import { SHARDS, shardOfKey } from './definition/index.js';
-import { Owners } from './owners.js';
+import type { ActorFields } from './needs.js';
 import { ACTORS_PREFIX, decodeState } from './store.js';
 
 /** An actor type that has workers or stored state. */
@@ -39,15 +40,8 @@ export interface ActorStatus {
  */
 export async function listActorTypes(metadata: Metadata): Promise<ActorTypeStatus[]> {
   const types: ActorTypeStatus[] = [];
-  const endOf = (prefix: string): string => `${prefix.slice(0, -1)}0`;
-  // Reads one key of each type and skips the rest, of which there may be millions.
-  for (let from = ACTORS_PREFIX; ;) {
-    const { items } = await metadata.range({ from, to: endOf(ACTORS_PREFIX) }, { limit: 1, keysOnly: true });
-    if (items[0] === undefined) return types;
-    const [name = '', rest] = items[0].key.slice(ACTORS_PREFIX.length).split('/');
-    if (rest !== undefined) types.push(await inspectActorType(metadata, name));
-    from = rest === undefined ? `${items[0].key}\u0001` : endOf(`${ACTORS_PREFIX}${name}/`);
-  }
+  for await (const name of listServices(metadata, ACTORS_PREFIX)) types.push(await inspectActorType(metadata, name));
+  return types;
 }
 
 /** Like {@link listActorTypes} for one type, with the permission for its keys only. An unknown type has no owners. */
@@ -80,10 +74,6 @@ export async function inspectActor(metadata: Metadata, type: string, key: string
   return { type, key, shard, owner, stored: bytes && { sizeBytes: bytes.length, ...decodeState(bytes) } };
 }
 
-async function readOwners(metadata: Metadata, type: string): Promise<Owners> {
-  const owners = new Owners();
-  for await (const entry of metadata.entries({ prefix: `${ACTORS_PREFIX}${type}/owners/` })) {
-    owners.apply(entry.key, entry);
-  }
-  return owners;
+function readOwners(metadata: Metadata, type: string): Promise<Owners<ActorFields>> {
+  return new Owners<ActorFields>(`${ACTORS_PREFIX}${type}/`, SHARDS).read(metadata);
 }

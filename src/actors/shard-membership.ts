@@ -1,90 +1,48 @@
-import { isPermanentRejection, linkSignals, pause, RpcError } from '../base/index.js';
-import type { Metadata, MetadataEntry, MetadataLease, RangeResult, Transaction } from '../metadata/index.js';
-import { askWaiters } from './deadlocks.js';
+import type { Metadata, MetadataLease } from '../metadata/index.js';
+import { Membership, Owners, type OwnersWrite, type Plan, planFor } from '../shards/index.js';
 import { SHARDS } from './definition/index.js';
-import { meets, OWNERS_FORMAT, type OwnerRecord, Owners, type ShardGroup, type ShardNeed } from './owners.js';
+import { type ActorFields, groupsOf, meets, needName, type ShardGroup, type ShardNeed } from './needs.js';
 import { Shard, type ShardHost } from './shard.js';
-import { planFor } from './shares.js';
-import { type ActorStore, claimKey, metadataStore } from './store.js';
+import { type ActorStore, metadataStore } from './store.js';
 
 /**
- * A worker's membership in an actor type for the lifetime of one lease. It watches the members and the shard claims,
- * and claims and releases shards until it has its share. Ownership is derived only from the watch, so a write with an
- * unknown outcome needs no special handling.
- *
- * An unready worker withdraws its member key, so the others divide the free shards. It keeps its claims on the shards
- * with active actors.
+ * Decides which shards of an actor type a worker keeps. An unready worker keeps those with active actors.
  *
  * A draining worker hands all its shards over. If no member is left to take them, it borrows those that its own calls need: it
  * claims each for a moment, without being a member.
  */
-export class ShardMembership {
-  /** The shards that this worker has claimed, by number. */
-  readonly shards: (Shard | undefined)[] = Array.from({ length: SHARDS });
-  readonly lease: MetadataLease;
+export class ShardMembership extends Membership<Shard, ActorFields> {
   readonly store: ActorStore;
-  readonly owners = new Owners();
   /** Resolves after {@link leave}, when only lingering and borrowed shards are left. */
   readonly handedOver = Promise.withResolvers<void>();
   private readonly host: ShardHost;
-  private readonly metadata: Metadata;
   /** The needs that have yet to be written, by shard. */
   private readonly unwritten = new Map<number, ShardNeed>();
-  /** When the claim on each shard last changed. */
-  private readonly claimedAtMs: number[] = [];
-  /** The keys of workers that did not respond. One that was only paused writes new keys, and keeps those. */
-  private readonly evicted = new WeakSet<OwnerRecord>();
+  /** When the claim on each shard last changed, as far as this worker has seen. */
+  private readonly claimedAtMs: number[];
   /** The shards to borrow as soon as they are free. */
   private readonly wanted = new Set<number>();
-  private readonly ended = new AbortController();
-  private changed = Promise.withResolvers<void>();
-  private seenRevision = 0;
-  private writtenRevision = 0;
   /** When the streams of a draining worker are cut. */
   private leavesAtMs: number | undefined;
   private hasSurplus = false;
 
-  /**
-   * @param owners the keys under `owners/`
-   * @throws FlotillaError `FORMAT_UNSUPPORTED`
-   */
-  constructor(host: ShardHost, metadata: Metadata, lease: MetadataLease, owners: RangeResult) {
+  constructor(host: ShardHost, metadata: Metadata, lease: MetadataLease) {
+    super(host, metadata, lease, new Owners(host.settings.prefix, SHARDS));
     this.host = host;
-    this.metadata = metadata;
-    this.lease = lease;
+    this.claimedAtMs = new Array<number>(SHARDS).fill(host.worker.clock.nowMs());
     this.store = host.settings.store ?? metadataStore(metadata, host.settings.prefix);
-    for (const entry of owners.items) this.apply(entry.key, entry);
-    this.seenRevision = owners.revision;
-  }
-
-  /**
-   * Runs until the lease is lost, {@link end} is called, or all shards are released after {@link leave}.
-   *
-   * @param onSettled called whenever all members have their shares
-   */
-  async run(onSettled: () => void): Promise<void> {
-    try {
-      void this.evictDeadWorkers();
-      await Promise.race([this.watchOwners(), this.balance(onSettled)]);
-    } finally {
-      this.end();
-    }
-  }
-
-  get hasJoined(): boolean {
-    return this.owners.members.has(this.lease.id);
   }
 
   /** Asks that a shard move to a member that meets `need`. Returns false if there is none. */
   require(shard: number, need: ShardNeed): boolean {
-    const { members, needs } = this.owners;
+    const { members, notes } = this.owners;
     const isMet = (each: ShardNeed): boolean => [...members.values()].some((member) => meets(member, each));
     if (!isMet(need)) return false;
-    const present = needs.get(shard);
+    const present = notes.get(needName(shard));
     if (present !== undefined && isMet(present)) {
       // After a method was renamed, old and new callers need different owners. Each gets the shard for a while.
       const owner = this.owners.memberOf(shard);
-      const ownedMs = this.host.worker.clock.nowMs() - (this.claimedAtMs[shard] ?? 0);
+      const ownedMs = this.worker.clock.nowMs() - (this.claimedAtMs[shard] ?? 0);
       if (owner === undefined || !meets(owner, present) || ownedMs < OWNED_MS_MIN) return true;
     }
     this.unwritten.set(shard, need);
@@ -99,7 +57,7 @@ export class ShardMembership {
 
   /** Hands all shards over. Streams that cannot resume get `graceMs`. */
   leave(graceMs: number): void {
-    this.leavesAtMs = this.host.worker.clock.nowMs() + graceMs;
+    this.leavesAtMs = this.worker.clock.nowMs() + graceMs;
     // Replaces the deadlines of shards that already linger.
     for (const shard of this.shards) shard?.stay();
     this.wake();
@@ -122,65 +80,47 @@ export class ShardMembership {
     if (this.hasSurplus) this.wake();
   }
 
-  /** Stops answering immediately. Only after this may the lease be revoked. */
-  end(): void {
-    this.ended.abort();
-    const why = this.lease.isHeld ? 'its worker has stopped serving actors' : 'its worker could not renew its lease';
-    for (const shard of this.shards) shard?.drop(why);
-    this.wake();
-  }
-
-  wake(): void {
-    this.changed.resolve();
-  }
-
-  private get isLeaving(): boolean {
+  protected get isLeaving(): boolean {
     return this.leavesAtMs !== undefined;
   }
 
-  private get isUnready(): boolean {
-    return this.host.worker.unready() !== undefined;
+  protected fieldsOf(kind: 'member' | 'claim'): ActorFields {
+    const { version, methods } = this.host.settings;
+    return kind === 'member' ? { version, methods } : { version };
   }
 
-  /** A lease that allows for a debugger would block the actors for minutes after each restart of a worker. */
-  private async evictDeadWorkers(): Promise<void> {
-    const { worker, settings } = this.host;
-    const records = [...this.owners.members.values(), ...this.owners.claims.values()];
-    const instances = new Set(records.flatMap(({ isEvictable, instance }) => (isEvictable && instance) || []));
-    const ask = (instance: string) => askWaiters(worker, instance, settings.name, [], PROBE_MS);
-    const probe = async (instance: string): Promise<void> => {
-      try {
-        // A worker that has just started may not be in the registry yet.
-        await ask(instance).catch(() => pause(worker.clock, PROBE_MS, this.ended.signal).then(() => ask(instance)));
-      } catch {
-        for (const record of records) if (record.instance === instance) this.evicted.add(record);
-        this.wake();
-      }
+  protected onClaim(number: number, token: number | undefined): Shard | undefined {
+    this.claimedAtMs[number] = this.worker.clock.nowMs();
+    if (token === undefined) return undefined;
+    const shard = new Shard(this.host, this, number, token);
+    if (this.wanted.delete(number)) this.keepBriefly(shard);
+    return shard;
+  }
+
+  protected plan(): Plan {
+    this.hasSurplus = false;
+    // A worker that has recovered keeps its shards until it is a member again.
+    const isWithdrawn = !this.isLeaving && (this.isUnready || !this.hasJoined);
+    const plans = isWithdrawn ? [] : groupsOf(this.owners).map((group) => this.divide(group));
+    if (this.isUnready) this.offerEmptyShards();
+    return {
+      claims: [...plans.flatMap(({ claims }) => claims), ...this.shardsToBorrow()],
+      isSettled: plans.every(({ isSettled }) => isSettled),
     };
-    await Promise.all([...instances].map(probe));
   }
 
-  private async watchOwners(): Promise<void> {
-    const { signal } = linkSignals(this.ended.signal, this.lease.lost);
-    const keys = { prefix: `${this.host.settings.prefix}owners/` };
-    const watch = this.metadata.watch(keys, { fromRevision: this.seenRevision + 1, signal });
-    for await (const { events, revision } of watch.batches()) {
-      if (signal.aborted) return;
-      for (const { key, entry } of events) this.apply(key, entry);
-      this.seenRevision = revision;
-      this.wake();
-    }
+  /** If a need is not written, the calls that wait for it ask again. */
+  protected pendingNotes(): OwnersWrite<ActorFields>[] {
+    const notes = [...this.unwritten].map(([shard, need]) => ({ name: needName(shard), fields: need }));
+    this.unwritten.clear();
+    return notes;
   }
 
-  private apply(key: string, entry: MetadataEntry | undefined): void {
-    const number = this.owners.apply(key, entry);
-    if (number === undefined) return;
-    this.claimedAtMs[number] = this.host.worker.clock.nowMs();
-    this.shards[number]?.drop('its shard has lost its claim');
-    const isOwn = entry?.lease === this.lease.id;
-    const shard = isOwn ? new Shard(this.host, this, number, entry.modRevision) : undefined;
-    this.shards[number] = shard;
-    if (shard !== undefined && this.wanted.delete(number)) this.keepBriefly(shard);
+  protected hasLeft(): boolean {
+    const claimed = this.shards.filter((shard) => shard !== undefined);
+    if (this.wanted.size === 0 && claimed.every(({ isReleased }) => isReleased)) return true;
+    if (claimed.every(({ isLingering, isBorrowed }) => isLingering || isBorrowed)) this.handedOver.resolve();
+    return false;
   }
 
   /** The time is limited, so that the calls of other workers cannot prolong the drain. */
@@ -190,79 +130,7 @@ export class ShardMembership {
       this.wake();
     };
     shard.isBorrowed = true;
-    this.host.worker.clock.setTimer(BORROWED_MS, giveBack, { unref: true });
-  }
-
-  private async balance(onSettled: () => void): Promise<void> {
-    const { signal } = this.ended;
-    while (!signal.aborted) {
-      this.changed = Promise.withResolvers();
-      const transaction = this.seenRevision < this.writtenRevision ? undefined : this.nextStep(onSettled);
-      if (this.isLeaving) {
-        const claimed = this.shards.filter((shard) => shard !== undefined);
-        if (this.wanted.size === 0 && claimed.every(({ isReleased }) => isReleased)) return;
-        if (claimed.every(({ isLingering, isBorrowed }) => isLingering || isBorrowed)) this.handedOver.resolve();
-      }
-      try {
-        const result = transaction && (await this.metadata.txn(transaction, WRITE));
-        if (result?.succeeded === true) this.writtenRevision = result.revision;
-        // A condition fails only because of a change that the watch has yet to deliver.
-        await this.changed.promise;
-      } catch (thrown) {
-        if (isPermanentRejection(RpcError.from(thrown))) throw thrown;
-        await pause(this.host.worker.clock, RETRY_MS, signal);
-      }
-    }
-  }
-
-  /** Closes the shards beyond this worker's share, and returns what has to be written next. */
-  private nextStep(onSettled: () => void): Transaction | undefined {
-    const { settings, worker } = this.host;
-    const { id: lease } = this.lease;
-    this.hasSurplus = false;
-    // A worker that has recovered keeps its shards until it is a member again.
-    const isWithdrawn = !this.isLeaving && (this.isUnready || !this.hasJoined);
-    const plans = isWithdrawn ? [] : this.owners.groups().map((group) => this.divide(group));
-    if (this.isUnready) this.offerEmptyShards();
-    if ((this.hasJoined || this.isUnready) && plans.every(({ isSettled }) => isSettled)) onSettled();
-
-    const { version, methods, isEvictable } = settings;
-    const writer = { format: OWNERS_FORMAT, worker: worker.id };
-    const json = { ...writer, instance: worker.instance, version, ...(isEvictable && { isEvictable }) };
-    const member = `${settings.prefix}owners/members/${lease}`;
-    const takesShards = !this.isLeaving && !this.isUnready;
-    if (this.hasJoined !== takesShards) {
-      const operation = this.hasJoined
-        ? { delete: member }
-        : { put: member, value: { json: { ...json, methods } }, lease };
-      return { if: [{ key: member, exists: this.hasJoined }], do: [operation] };
-    }
-    const stale = this.staleRecords().slice(0, BATCH_MAX);
-    if (stale.length > 0) {
-      return {
-        if: stale.map(({ key, createRevision }) => ({ key, createRevision })),
-        do: stale.map(({ key }) => ({ delete: key })),
-      };
-    }
-    const keyOf = (shard: number): string => claimKey(settings.prefix, shard);
-    const over = this.shards.filter((shard): shard is Shard => shard?.isReleased === true).slice(0, BATCH_MAX);
-    if (over.length > 0) {
-      return {
-        if: over.map(({ number, token }) => ({ key: keyOf(number), modRevision: token })),
-        do: over.map(({ number }) => ({ delete: keyOf(number) })),
-      };
-    }
-    const keys = [...plans.flatMap(({ claims }) => claims), ...this.shardsToBorrow()].slice(0, BATCH_MAX).map(keyOf);
-    if (keys.length > 0) {
-      const value = { json };
-      return { if: keys.map((key) => ({ key, exists: false })), do: keys.map((put) => ({ put, value, lease })) };
-    }
-    // If this write fails, the calls that wait for it ask again.
-    const needs = [...this.unwritten].slice(0, BATCH_MAX).map(([shard, need]) => {
-      this.unwritten.delete(shard);
-      return { put: `${settings.prefix}owners/needs/${shard}`, value: { json: { ...writer, ...need } }, lease };
-    });
-    return needs.length === 0 ? undefined : { do: needs };
+    this.worker.clock.setTimer(BORROWED_MS, giveBack, { unref: true });
   }
 
   private shardsToBorrow(): number[] {
@@ -275,7 +143,7 @@ export class ShardMembership {
   }
 
   /** Gives up this worker's surplus in a group, and returns the shards that it should claim there. */
-  private divide({ members, shards }: ShardGroup): { readonly claims: number[]; readonly isSettled: boolean } {
+  private divide({ members, shards }: ShardGroup): Plan {
     const { settings, worker } = this.host;
     const own = shards.flatMap((number) => this.shards[number] ?? []).filter(({ isOpen }) => isOpen);
     if (this.isLeaving || !members.includes(this.lease.id)) {
@@ -302,26 +170,9 @@ export class ShardMembership {
     if (kept < 0) this.hasSurplus = true;
     return { claims: claims.map((index) => shards[index] as number), isSettled };
   }
-
-  /**
-   * The keys of evicted workers, and of this worker's earlier leases. Leases do not age while the directors are down, so
-   * after an outage those keys would block their shards for another `leaseMs`.
-   */
-  private staleRecords(): OwnerRecord[] {
-    const { instance } = this.host.worker;
-    return [...this.owners.members.values(), ...this.owners.claims.values()].filter(
-      (record) => record.lease !== this.lease.id && (record.instance === instance || this.evicted.has(record)),
-    );
-  }
 }
 
-/** A handover must not wait behind the saves of busy actors. */
-const WRITE = { priority: 'high' } as const;
-/** Maximum number of shards per transaction, which is limited to 128 operations. */
-const BATCH_MAX = 64;
-const RETRY_MS = 100;
 /** Long enough for the calls that wait for a shard to find its owner. */
 const OWNED_MS_MIN = 1_000;
 /** Several times a client's maximum backoff. */
 const BORROWED_MS = 1_000;
-const PROBE_MS = 1_000;

@@ -4,7 +4,7 @@ import { type CallContext, callOf, unobserved } from '../rpc/index.js';
 import { Activation, type ActivationHost, type ActivationShard } from './activation.js';
 import type { ActiveActors } from './active-actors.js';
 import type { ActorMethod } from './api.js';
-import type { ShardNeed } from './owners.js';
+import type { ShardNeed } from './needs.js';
 import type { ActorStore } from './store.js';
 import type { HoldingStream } from './stream-durations.js';
 

@@ -7,6 +7,7 @@ import { SuspendAwareClock } from '../../../src/base/time/suspend-aware-clock.js
 import { Histories } from '../../../src/metadata/client/history.js';
 import { Metadata, MetadataLease } from '../../../src/metadata/index.js';
 import { ServerCall } from '../../../src/rpc/server/server-call.js';
+import { Membership } from '../../../src/shards/index.js';
 import { type Mutant, replace, replaceGetter } from '../mutation.js';
 import { Database } from './journal.js';
 import { simulateLiveness } from './liveness.js';
@@ -114,7 +115,7 @@ export const MUTANTS: readonly ActorMutant[] = [
     seeds: every(1, 1),
     simulate: simulateLiveness,
     breaks: /after an outage/,
-    install: () => replace(ShardMembership.prototype, 'staleRecords', () => []),
+    install: () => replace(Membership.prototype, 'deleteStale', () => undefined),
   },
   {
     name: 'save their former state over a restored one',
@@ -136,8 +137,8 @@ export const MUTANTS: readonly ActorMutant[] = [
     simulate: simulateNewHistory,
     breaks: /does not answer in the new history/,
     install() {
-      const { run } = ShardMembership.prototype;
-      return replace(ShardMembership.prototype, 'run', async function (this: ShardMembership, onSettled: () => void) {
+      const { run } = Membership.prototype;
+      return replace(Membership.prototype, 'run', async function (this: Membership, onSettled: () => void) {
         await run.call(this, onSettled).catch(() => undefined);
         if (this.lease.lost.aborted) await new Promise(() => undefined);
       });

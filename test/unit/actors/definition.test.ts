@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { SHARDS, shardOfKey } from '../../../src/actors/definition/index.js';
 import { defineActor, implementActor } from '../../../src/actors/index.js';
-import { planFor } from '../../../src/actors/shares.js';
 import { clientStream, defineService, unary } from '../../../src/rpc/index.js';
+import { planFor } from '../../../src/shards/shares.js';
 
 describe('the definition of an actor type', () => {
   const Type = defineActor('type', { get: unary<void, number>() });

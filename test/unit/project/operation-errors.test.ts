@@ -24,6 +24,7 @@ const SERVERS = [
   'raft/network/',
   'registry/server/',
   'rpc/server/',
+  'shards/shard-attachment.ts',
   'worker/jobs.ts',
   'worker/peer-rules.ts',
   // `peer.demand` rejects the call on behalf of its handler.

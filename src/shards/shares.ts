@@ -9,10 +9,9 @@ export interface SharePlan {
 }
 
 /**
- * Divides the shards evenly. The oldest members get the remainder, so no share grows when a member joins, and shards
- * move only to that member. Members with the same view claim different shards.
+ * Divides the shards evenly. Members with the same view claim different shards.
  *
- * @param members their leases, the oldest first
+ * @param members their leases; the first ones get the remainder
  * @param owners the lease of each shard's owner, which may not be a member any more
  */
 export function planFor(self: number, members: readonly number[], owners: readonly (number | undefined)[]): SharePlan {
@@ -25,11 +24,16 @@ export function planFor(self: number, members: readonly number[], owners: readon
   let own: Omit<SharePlan, 'isSettled'> = { share: 0, claims: [] };
   let isSettled = members.includes(self);
   for (const [index, member] of members.entries()) {
-    const share = Math.floor(owners.length / members.length) + (index < owners.length % members.length ? 1 : 0);
+    const share = shareOf(index, members.length, owners.length);
     const lacking = share - (counts.get(member) ?? 0);
     const claims = free.splice(0, Math.max(0, lacking));
     if (member === self) own = { share, claims };
     if (lacking !== 0) isSettled = false;
   }
   return { ...own, isSettled };
+}
+
+/** The number of shards that the member at `index` should own. */
+export function shareOf(index: number, memberCount: number, shardCount: number): number {
+  return Math.floor(shardCount / memberCount) + (index < shardCount % memberCount ? 1 : 0);
 }
