@@ -49,14 +49,15 @@ const FAILURES = {
   noSlot: "All slots of the method's `concurrency` are taken (`OVERLOADED`)",
   mailboxFull: "The actor's mailbox is full (`OVERLOADED`)",
   shed: 'The worker has [shed](#shed-calls) it because of its deadline (`OVERLOADED`)',
-  redirect: 'Another worker owns the actor (`ACTOR_MOVED`)',
+  redirect: 'Another worker owns the actor or partition (`ACTOR_MOVED`, `PARTITION_MOVED`)',
   outdated: 'The worker lacks a method that others serve (`METHOD_UNKNOWN`)',
   notStarted:
     'The handler could not start for another transient cause, such as a retryable `DEADLINE` after a clock has jumped',
   lost: '† The connection was lost after it was sent (`CONNECTION_LOST`)',
   nestedLimit: '† The handler passed on the `OVERLOADED` of a nested call that met a limit',
   nestedShed: '† The handler passed on the `OVERLOADED` of a nested call that was shed',
-  retryable: '† The handler threw or passed on another `retryable` error, or its actor was lost (`ACTOR_LOST`)',
+  retryable:
+    '† The handler threw or passed on another `retryable` error, or its actor or partition was lost (`ACTOR_LOST`, `PARTITION_LOST`)',
   final: 'Its error is not `retryable`, such as `HANDLER_FAILED`, `INPUT_INVALID` or, by default, `APPLICATION`',
 };
 const STEPS = {

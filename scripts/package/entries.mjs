@@ -10,6 +10,7 @@ export const ENTRIES = {
   config: 'src/entries/config',
   http: 'src/http/index',
   jobs: 'src/jobs/index',
+  partitions: 'src/partitions/index',
   schedule: 'src/schedule/index',
   system: 'src/entries/system',
   testing: 'src/testing/index',

@@ -123,6 +123,12 @@ export function submissionOf(
   options: JobOptions,
   inheritedKey: string | undefined,
 ): JobSubmission {
+  if (definition.partitioning !== undefined) {
+    throw RpcError.of(
+      'INPUT_INVALID',
+      `${name} belongs to a partition, so it cannot be a job: call it from a job's handler`,
+    );
+  }
   const input = toBytes(message, 'input');
   if (input.length > LIMITS.jobMessageBytesMax) {
     const problem = `the input of ${name} has ${input.length} bytes, but that of a job can have ${LIMITS.jobMessageBytesMax}`;

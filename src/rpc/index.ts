@@ -92,7 +92,7 @@ export {
 } from './server/call-context.js';
 export { declaredError } from './server/declared-error.js';
 export { asRejection, isHandlerFailure, withPublicDetail } from './server/handler-error.js';
-export { HandlerOutput } from './server/handler-output.js';
+export { HandlerOutput, holdingOutput } from './server/handler-output.js';
 export { sortKeys } from './server/input-digest.js';
 export type { JobCall } from './server/job-call.js';
 export type { LocalCall, LocalReceiver } from './server/local-call.js';
@@ -140,7 +140,17 @@ export {
   type UntypedHandler,
   unary,
 } from './service.js';
-export { isMailboxFull, isRedirect, redirectTarget, redirectTimeout, redirectWaitMs } from './sharding.js';
+export {
+  isMailboxFull,
+  isRedirect,
+  PARTITION_HEADER,
+  parsePartitionHeader,
+  partitionHeader,
+  redirectTarget,
+  redirectTimeout,
+  redirectWaitMs,
+  shardingOf,
+} from './sharding.js';
 export { CallCarrier, silenceLimitMs, watchAnswer } from './silence.js';
 export {
   ANY_SLOT,

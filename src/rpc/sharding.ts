@@ -1,12 +1,33 @@
 /**
- * The protocol of sharded methods, whose calls only one worker accepts: the owner of the input's shard. Any other worker
- * that serves the method redirects the call. Actors are built on this.
+ * The protocol of sharded methods, whose calls only one worker accepts: the owner of the call's shard. Any other worker
+ * that serves the method redirects the call. The shard of an actor follows from the input. A partition is a shard that a header
+ * names, because a stream of inputs has no single message for it.
  */
 import { isRecord, type NodeId, RpcError } from '../base/index.js';
+import type { AnyMethod } from './service.js';
+
+/** `NUMBER/COUNT`: the partition of a call, and how many the caller's definition has. */
+export const PARTITION_HEADER = 'flotilla-partition';
+
+export function partitionHeader(number: number, count: number): string {
+  return `${number}/${count}`;
+}
+
+/** `undefined` if the header is missing or names no partition. */
+export function parsePartitionHeader(value = ''): { readonly number: number; readonly count: number } | undefined {
+  const [number = 0, count = 0] = value.split('/').map(Number);
+  const isValid = Number.isInteger(number) && number >= 0 && number < count && partitionHeader(number, count) === value;
+  return isValid ? { number, count } : undefined;
+}
+
+/** What all methods with the same owners share; `undefined` for a method that any worker may serve. */
+export function shardingOf({ shardOf, partitioning }: AnyMethod): object | undefined {
+  return shardOf ?? partitioning;
+}
 
 /** Whether a worker has rejected a call because it does not own the shard. */
 export function isRedirect({ reason }: RpcError): boolean {
-  return reason === 'ACTOR_MOVED';
+  return reason === 'ACTOR_MOVED' || reason === 'PARTITION_MOVED';
 }
 
 /** Whether a call was rejected because its actor is busy, which says nothing about the load of the worker. */
@@ -26,6 +47,7 @@ export function redirectWaitMs({ details }: RpcError): number | undefined {
 
 /** The error of a call that was still being redirected at the end of its search. It is `retryable` if the call has time left. */
 export function redirectTimeout(last: RpcError, retryable: boolean): RpcError {
-  const message = `the call timed out waiting for the owner of its actor: ${last.message}`;
+  const subject = last.reason === 'PARTITION_MOVED' ? 'partition' : 'actor';
+  const message = `the call timed out waiting for the owner of its ${subject}: ${last.message}`;
   return RpcError.of('DEADLINE', message, { maybeExecuted: false, retryable });
 }

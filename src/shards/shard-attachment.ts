@@ -14,6 +14,14 @@ import { type Attachment, grantCommand, type WorkerHost } from '../worker/index.
 import type { Membership } from './membership.js';
 import type { ShardSettings } from './settings.js';
 
+/** Where a shard is that a worker does not serve. */
+export interface ShardLocation {
+  /** Continues a sentence that begins with the shard. */
+  readonly where: string;
+  /** The details of a redirect to its owner; see `src/rpc/sharding.ts`. */
+  readonly details?: { readonly worker: string };
+}
+
 /** A sharded service on one worker. It starts a new `Membership` whenever one ends, and redirects calls to the shards' owners. */
 export abstract class ShardAttachment<Own extends Membership, Settings extends ShardSettings> implements Attachment {
   readonly servesWhileDraining = true;
@@ -88,8 +96,7 @@ export abstract class ShardAttachment<Own extends Membership, Settings extends S
     return rejection && asRejection(rejection.copy());
   }
 
-  /** Says where a shard is that this worker does not serve. `details` are those of a redirect; see `src/rpc/sharding.ts`. */
-  protected locate(shard: number): { readonly where: string; readonly details?: { readonly worker: string } } {
+  protected locate(shard: number): ShardLocation {
     const { membership, problem } = this;
     const { id } = this.worker;
     if (membership?.lease.isHeld !== true) {

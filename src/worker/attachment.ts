@@ -47,7 +47,7 @@ export interface Attachment {
   metrics?(): readonly Metric[];
   /** Called when the worker begins to register. */
   start(): void;
-  /** `Worker.start` waits for it after the first registration, for at most 2 s. It must not reject. */
+  /** `Worker.start` waits for it after the first registration, for at most 2 s, and fails if it rejects. */
   ready?(): Promise<void>;
   /** Called when `WorkerHost.unready` has changed. @internal */
   onReadinessChange?(): void;

@@ -17,6 +17,7 @@ import {
   type MethodRef,
   QueueBudget,
   SLOT_HEADER,
+  shardingOf,
 } from '../../rpc/index.js';
 import type { WorkerRoute } from '../balancing/route.js';
 import { RemoteWorker } from '../workers/remote-worker.js';
@@ -70,7 +71,7 @@ export class CallLoop implements CallView {
     this.input = handler.input;
     this.startedAtMs = startedAtMs;
     this.attempts = new Attempts(env, deadlineOf(options, startedAtMs, defaultTimeoutMs));
-    if (method.definition.shardOf !== undefined) this.picker = new OwnerPicker(this);
+    if (shardingOf(method.definition) !== undefined) this.picker = new OwnerPicker(this);
     else this.picker = startsQueued(method, options) ? new QueuedPicker(this) : new BalancedPicker(this);
   }
 
@@ -366,8 +367,8 @@ export function pickFirst(
   method: MethodRef,
   options: ClusterCallOptions | undefined,
 ): RemoteWorker | undefined {
-  const { shardOf } = method.definition;
-  if (shardOf !== undefined) return knownOwner(env, shardOf, options);
+  const sharding = shardingOf(method.definition);
+  if (sharding !== undefined) return knownOwner(env, sharding, options);
   if (startsQueued(method, options)) return undefined;
   const route = env.router.route(method.name, options?.filter);
   return route.isLimited ? undefined : env.router.pick(route, options);

@@ -39,7 +39,7 @@ export interface CallEnvironment {
   readonly methodCalls: Map<string, MethodCalls>;
   /** The same for streaming calls. @internal */
   readonly streamCalls: Map<string, MethodCalls>;
-  /** The workers that were last known to own each shard, by the `shardOf` function of the methods. */
+  /** The workers that were last known to own each shard, by the result of `shardingOf` for its methods. */
   shardOwners: WeakMap<object, (NodeId | undefined)[]>;
   /** Reports failures that only this client can observe to the director. */
   readonly reporter: ClientReporter;

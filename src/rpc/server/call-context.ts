@@ -24,6 +24,9 @@ export interface CallState
   readonly abortReason?: RpcError | undefined;
   readonly messageBytes?: number;
   readonly isOwnWork?: boolean;
+  readonly isResumable?: boolean;
+  stop?(error: RpcError): void;
+  askToFinish?(reason: RpcError): void;
   setWaiting?(isWaiting: boolean): void;
   chargeTo?(fingerprint: string): void;
   /** See {@link revocationOf}. */

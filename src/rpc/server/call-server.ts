@@ -27,7 +27,7 @@ export interface CallServer
   /** @internal */
   readonly failureLog: FailureLog;
   /** @internal */
-  readonly drainSignals: Pick<DrainSignals<DrainedCall>, 'create' | 'forget'>;
+  readonly drainSignals: Pick<DrainSignals<DrainedCall>, 'create' | 'forget' | 'abortOne'>;
   /** The calls of each open connection. @internal */
   readonly callers: Set<{ waitingMethods(): Iterable<string> }>;
   readonly access: AccessPolicy;

@@ -37,6 +37,10 @@ export class DrainSignals<Call extends DrainedCall> {
     this.stopper.stop(due, this.reason());
   }
 
+  abortOne(call: Call, reason: RpcError): void {
+    this.waiting.get(call)?.stop(reason);
+  }
+
   private reason(): RpcError {
     return RpcError.of('DRAINING', `${this.nodeId} is draining`).asMaybeExecuted();
   }

@@ -208,6 +208,17 @@ export class ServerCall implements CallState {
     this.connectionCalls.chargeTo(this, fingerprint);
   }
 
+  /** Answers the call with an error, and aborts its `signal`. @internal */
+  stop(error: RpcError): void {
+    // The id of an answered call may be in use again.
+    if (!this.done) this.connectionCalls.stop(this.callId, error);
+  }
+
+  /** Aborts the call's `drainSignal`. @internal */
+  askToFinish(reason: RpcError): void {
+    if (!this.drainSignal.aborted) this.host.drainSignals.abortOne(this, reason);
+  }
+
   /** Notifies the handler that the caller has stopped waiting. */
   abort(reason: RpcError): void {
     if (this.abortReason !== undefined) return;
@@ -248,6 +259,7 @@ interface CallConnection {
   readonly peerCalls: PeerCalls;
   readonly unsentBytes: number;
   accessError(permission: string | undefined): RpcError | undefined;
+  stop(callId: number, error: RpcError): void;
   setWaiting(call: ServerCall, isWaiting: boolean): void;
   chargeTo(call: ServerCall, fingerprint: string): void;
   reportForbidden(method: string, error: RpcError): void;

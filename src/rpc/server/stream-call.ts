@@ -1,4 +1,12 @@
-import { CLOSE_CODES, isPromise, LIMITS, RpcError, setLivenessTimer, type Timer } from '../../base/index.js';
+import {
+  CLOSE_CODES,
+  isPromise,
+  LIMITS,
+  RpcError,
+  type RpcReason,
+  setLivenessTimer,
+  type Timer,
+} from '../../base/index.js';
 import {
   SILENT_STREAM_HANDLER,
   type Stream,
@@ -184,7 +192,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     else this.inputs?.queue.cutShort(error);
     if (error.reason === 'DEADLINE' && call?.hasStarted === false) this.answerError(expiredError());
     else if (error.reason === 'DEADLINE' || isShed(error)) this.answerError(error);
-    else if (error.reason === 'FORBIDDEN' || error.reason === 'DRAINING') this.rejectInput(error);
+    else if (STOPS_BY_SERVER.has(error.reason)) this.rejectInput(error);
     else {
       this.answered = true;
       this.stream.stop(CLOSE_CODES.CANCELLED);
@@ -652,3 +660,6 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     this.heartbeats.stopFor(call.callId);
   }
 }
+
+/** The reasons for which a server ends a stream that its caller still waits for. */
+const STOPS_BY_SERVER: ReadonlySet<RpcReason> = new Set<RpcReason>(['FORBIDDEN', 'DRAINING', 'PARTITION_LOST']);

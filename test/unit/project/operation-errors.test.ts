@@ -21,6 +21,7 @@ const SERVERS = [
   'jobs/runner/',
   'metadata/protocol/shared-watch-server-codec.ts',
   'metadata/store/',
+  'partitions/partition-host.ts',
   'raft/network/',
   'registry/server/',
   'rpc/server/',

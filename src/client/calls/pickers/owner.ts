@@ -2,9 +2,11 @@ import { backoffMs, type NodeId, type RpcError } from '../../../base/index.js';
 import {
   type AnyMethod,
   type ClusterCallOptions,
+  PARTITION_HEADER,
   redirectTarget,
   redirectTimeout,
   redirectWaitMs,
+  shardingOf,
 } from '../../../rpc/index.js';
 import { noWorker } from '../../balancing/no-worker.js';
 import type { WorkerRoute } from '../../balancing/route.js';
@@ -33,11 +35,9 @@ export class OwnerPicker extends Picker {
 
   constructor(call: CallView) {
     super(call);
-    const options: ShardedOptions | undefined = call.options;
-    const { shardOf } = call.method.definition;
-    this.owners = (shardOf && call.env.shardOwners.get(shardOf)) ?? [];
-    if (shardOf !== undefined) call.env.shardOwners.set(shardOf, this.owners);
-    this.shard = options?.shard ?? 0;
+    const sharding = shardingOf(call.method.definition);
+    this.owners = sharding === undefined ? [] : call.env.shardOwners.getOrInsert(sharding, []);
+    this.shard = shardIn(call.options);
     this.endMs = endOfSearch(call);
   }
 
@@ -131,10 +131,10 @@ export function withShard(shardOf: ShardOf, input: unknown, options: ClusterCall
 /** The worker that was last known to own the shard of a call, if it can get the call immediately. */
 export function knownOwner(
   { workers, shardOwners }: CallEnvironment,
-  shardOf: ShardOf,
+  sharding: object,
   options: ShardedOptions | undefined,
 ): RemoteWorker | undefined {
-  const owner = workers.get(shardOwners.get(shardOf)?.[options?.shard ?? 0]);
+  const owner = workers.get(shardOwners.get(sharding)?.[shardIn(options)]);
   return owner !== undefined && isReachable(owner) ? owner : undefined;
 }
 
@@ -142,6 +142,10 @@ type ShardOf = NonNullable<AnyMethod['shardOf']>;
 
 interface ShardedOptions extends ClusterCallOptions {
   readonly shard?: number;
+}
+
+function shardIn(options: ShardedOptions | undefined): number {
+  return options?.shard ?? Number.parseInt(options?.headers?.[PARTITION_HEADER] ?? '0', 10);
 }
 
 function endOfSearch({ env, deadlineMs }: CallView): number {

@@ -1,0 +1,138 @@
+import { crc32 } from 'node:zlib';
+import { FlotillaError, operationError } from '../base/index.js';
+import type { ClusterClient, ContextClient, Outcome, Scatter } from '../client/index.js';
+import {
+  CALL_OPTIONS,
+  type ClusterCallOptions,
+  defineService,
+  type MethodDefinition,
+  type Methods,
+  PARTITION_HEADER,
+  partitionHeader,
+  type Service,
+  type ServiceClient,
+} from '../rpc/index.js';
+
+/**
+ * Defines a service whose data is divided into `count` partitions. Each has one worker as its owner, which gets all its calls.
+ *
+ * ```ts
+ * const Index = definePartitioned('index', { add: unary<Doc, void>(), query: unary<string, Hit[]>() }, { count: 12 });
+ * await Index.at(client, { key: doc.id }).add(doc);
+ * const parts = await Index.all(client).query('raft', { timeoutMs: 200 });
+ * ```
+ *
+ * @throws FlotillaError `SERVICE_INVALID` as `defineService`, and for a batched method or an invalid `count`
+ */
+export function definePartitioned<const M extends Methods>(
+  name: string,
+  methods: M,
+  options: PartitionedServiceOptions,
+): PartitionedService<M> {
+  const count = options?.count;
+  if (!Number.isInteger(count) || count < 1 || count > COUNT_MAX) {
+    throw invalid(`${name} needs the option count, an integer from 1 to ${COUNT_MAX}, not ${String(count)}`);
+  }
+  const partitioning = { count };
+  const definitions = Object.entries(defineService(name, methods).methods).map(([method, definition]) => {
+    if (definition.batch !== undefined) throw invalid(`${name}.${method} is batched, but a batch would mix partitions`);
+    return [method, { ...definition, partitioning, isServedWhileDraining: true }] as const;
+  });
+  const unaryNames = definitions.filter(([, { kind }]) => kind === 'unary').map(([method]) => method);
+  const targets = Array.from({ length: count }, (_, partition) => ({ partition }));
+  const headers = targets.map(({ partition }) => partitionHeader(partition, count));
+  const methodsOf = (client: PartitionCaller) => client.service(service) as unknown as Record<string, UntypedMethod>;
+
+  const service: PartitionedService<M> = {
+    name,
+    methods: Object.fromEntries(definitions) as unknown as M,
+    count,
+    partitionOf(key) {
+      if (typeof key === 'string') return crc32(key) % count;
+      throw operationError('INPUT_INVALID', `a key of ${name} must be a string, not ${typeof key}`);
+    },
+    at(client, target) {
+      const header = headers[numberOf(service, target)] as string;
+      const calls = methodsOf(client);
+      const partition: Record<string, UntypedMethod> = {};
+      for (const [method] of definitions) {
+        partition[method] = (input, given) => (calls[method] as UntypedMethod)(input, withPartition(given, header));
+      }
+      return partition as ServiceClient<M, ClusterCallOptions>;
+    },
+    all(client) {
+      const calls = methodsOf(client);
+      const scatter = (method: string) => (input: unknown, given?: ClusterCallOptions) =>
+        client.scatter(targets, given, async ({ partition }, each) =>
+          (calls[method] as UntypedMethod)(input, withPartition(each, headers[partition] as string)),
+        );
+      return Object.fromEntries(unaryNames.map((method) => [method, scatter(method)])) as AllPartitions<M>;
+    },
+  };
+  return service;
+}
+
+export interface PartitionedServiceOptions {
+  /** The number of partitions, 1 to 4,096. The cluster stores it when the first worker starts, and rejects any other. */
+  readonly count: number;
+}
+
+export interface PartitionedService<M extends Methods = Methods> extends Service<M> {
+  readonly count: number;
+  /** The partition of a key: the CRC-32 of its UTF-8 form, modulo `count`. No release changes that. */
+  partitionOf(key: string): number;
+  /**
+   * Returns the typed client of one partition. It makes no request.
+   *
+   * @throws RpcError `INPUT_INVALID` if the target names no partition
+   */
+  at(client: PartitionCaller, target: PartitionTarget): ServiceClient<M, ClusterCallOptions>;
+  /** Returns a client whose unary methods call every partition, and give a value or an error for each. */
+  all(client: PartitionCaller): AllPartitions<M>;
+}
+
+export type PartitionCaller = ClusterClient | ContextClient;
+
+/** A key that belongs to a partition, or the number of one, from 0. */
+export type PartitionTarget =
+  { readonly key: string; readonly partition?: undefined } | { readonly partition: number; readonly key?: undefined };
+
+/** What one partition has answered. */
+export type PartitionResult<T> = { readonly partition: number } & Outcome<T>;
+
+export type AllPartitions<M extends Methods> = {
+  readonly [Name in keyof M as M[Name] extends MethodDefinition<'unary'> ? Name : never]: ServiceClient<
+    M,
+    ClusterCallOptions
+  >[Name] extends (...parameters: infer Parameters) => Promise<infer Output>
+    ? (...parameters: Parameters) => Scatter<PartitionResult<Output>>
+    : never;
+};
+
+type UntypedMethod = (input: unknown, options?: ClusterCallOptions) => unknown;
+
+function numberOf({ name, count, partitionOf }: PartitionedService, target: PartitionTarget): number {
+  const { key, partition } = target ?? {};
+  if (partition === undefined && key !== undefined) return partitionOf(key);
+  if (key === undefined && Number.isInteger(partition) && partition >= 0 && partition < count) return partition;
+  const allowed = `{ key } with a string, or { partition } with a number from 0 to ${count - 1}`;
+  throw operationError('INPUT_INVALID', `the target of a call to ${name} must be either ${allowed}`);
+}
+
+/** Invalid options are passed on as they are, so that the call fails as any other does. */
+function withPartition(given: ClusterCallOptions | undefined, header: string): ClusterCallOptions {
+  if (given === undefined) return { headers: { [PARTITION_HEADER]: header } };
+  try {
+    const options: ClusterCallOptions = CALL_OPTIONS.read(given);
+    return Object.assign(options, { headers: { ...options.headers, [PARTITION_HEADER]: header } });
+  } catch {
+    return given;
+  }
+}
+
+function invalid(message: string): FlotillaError {
+  return new FlotillaError('SERVICE_INVALID', message);
+}
+
+/** Every worker holds all claims, and looks at each of them whenever one changes. */
+const COUNT_MAX = 4_096;

@@ -1,0 +1,70 @@
+import { CHAIN_HEADER, type ChainedContext } from '../client/index.js';
+import {
+  type AnyMethod,
+  type CallContext,
+  callOf,
+  hasStreamResult,
+  holdingOutput,
+  isThenable,
+  type MessageSource,
+  outputOf,
+  type UntypedHandler,
+} from '../rpc/index.js';
+import type { PartitionHandler } from './api.js';
+import type { Partition } from './partition.js';
+import type { PartitionCall } from './running-calls.js';
+
+/** Returns the open partition that accepts a call, or throws the call's rejection. */
+type Admit = (call: PartitionCall) => Partition;
+
+/**
+ * Wraps the handler of a method. A call counts as running until its handler has ended, and none of its replies leaves unless the
+ * worker still owns the partition.
+ */
+export function dispatcherOf({ kind }: AnyMethod, handler: PartitionHandler, admit: Admit): UntypedHandler {
+  const begin = (context: ChainedContext): { call: PartitionCall; partition: Partition } => {
+    const isResumable = callOf(context)?.isResumable === true;
+    const call = { context, isStream: kind !== 'unary', isResumable, chain: context.headers[CHAIN_HEADER] };
+    const partition = admit(call);
+    context.holder = partition;
+    return { call, partition };
+  };
+
+  if (!hasStreamResult(kind)) {
+    return (input, context) => {
+      const { call, partition } = begin(context);
+      const output = handler(partition.opened?.state, input, context);
+      if (isThenable(output)) return awaitReply(partition, call, output);
+      partition.confirm();
+      return output;
+    };
+  }
+  return async function* (input: unknown, context: CallContext): AsyncGenerator<unknown, void, undefined> {
+    const { call, partition } = begin(context);
+    let source: MessageSource | undefined;
+    partition.calls.add(call);
+    try {
+      const run = holdingOutput(kind, handler.bind(undefined, partition.opened?.state));
+      source = await outputOf(context).open(run(input, context));
+      for await (const message of source) {
+        partition.confirm();
+        yield message;
+      }
+      partition.confirm();
+    } finally {
+      await source?.return();
+      partition.calls.delete(call);
+    }
+  };
+}
+
+async function awaitReply(partition: Partition, call: PartitionCall, output: PromiseLike<unknown>): Promise<unknown> {
+  partition.calls.add(call);
+  try {
+    const reply = await output;
+    partition.confirm();
+    return reply;
+  } finally {
+    partition.calls.delete(call);
+  }
+}

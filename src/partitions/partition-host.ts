@@ -1,0 +1,140 @@
+import { RpcError, type Timer, waitAtMost } from '../base/index.js';
+import type { ClusterClient } from '../client/index.js';
+import type { MetadataLease } from '../metadata/index.js';
+import {
+  asRejection,
+  type CallContext,
+  type Methods,
+  PARTITION_HEADER,
+  parsePartitionHeader,
+  partitionHeader,
+  unobserved,
+} from '../rpc/index.js';
+import { ShardAttachment, type ShardLocation } from '../shards/index.js';
+import type { WorkerHost } from '../worker/index.js';
+import type { PartitionHandler, PartitionSettings } from './api.js';
+import { dispatcherOf } from './dispatch.js';
+import { OpenFailures } from './open-failures.js';
+import type { Partition } from './partition.js';
+import { type MembershipHome, PartitionMembership } from './partition-membership.js';
+import type { PartitionCall } from './running-calls.js';
+import { countMismatch } from './stored-count.js';
+
+/** One partitioned service on one worker. It admits calls to their partitions, and times the steps of a drain. */
+export class PartitionHost extends ShardAttachment<PartitionMembership, PartitionSettings> implements MembershipHome {
+  readonly failures: OpenFailures;
+  readonly endings = new Map<number, Promise<void>>();
+  /** The partitions by their header, for callers with this worker's count. */
+  private readonly numbers = new Map<string | undefined, number>();
+  /** Unknown until the worker has read it. */
+  private clusterCount: number | undefined;
+  private drainTimers: readonly Timer[] = [];
+  private drainEndMs = 0;
+
+  constructor(
+    worker: WorkerHost,
+    settings: PartitionSettings,
+    methods: Methods,
+    handlers: Readonly<Record<string, PartitionHandler>>,
+  ) {
+    super(worker, settings);
+    this.failures = new OpenFailures(worker, () => this.membership?.wake());
+    const { count } = settings;
+    for (let number = 0; number < count; number += 1) this.numbers.set(partitionHeader(number, count), number);
+    for (const [name, definition] of Object.entries(methods)) {
+      this.handlers[name] = dispatcherOf(definition, handlers[name] as PartitionHandler, (call) => this.admit(call));
+    }
+    // Nothing waits for a worker that was started without a registration.
+    this.settled.promise.catch(() => undefined);
+  }
+
+  /** A worker that finds the mismatch while it starts does not start, which also stops a rolling deploy. */
+  requireCount(clusterCount: number): void {
+    this.clusterCount = clusterCount;
+    if (clusterCount === this.settings.count) return;
+    const error = countMismatch(this.settings, clusterCount);
+    this.settled.reject(error);
+    throw error;
+  }
+
+  /** The partitions move a few at a time for half of the timeout. Its end is reserved for `close`. */
+  async drain(timeoutMs: number): Promise<void> {
+    const { membership, worker } = this;
+    this.stopping.abort();
+    this.drainEndMs = worker.clock.nowMs() + timeoutMs;
+    if (membership === undefined) return;
+    const stopStreams = (): void => {
+      for (const partition of membership.partitions) partition.stopStreams();
+    };
+    this.drainTimers = [
+      worker.clock.setTimer(timeoutMs / 2, () => membership.hurry(), { unref: true }),
+      worker.clock.setTimer(timeoutMs * STREAMS_SHARE, stopStreams, { unref: true }),
+    ];
+    membership.leave();
+    await Promise.race([this.released, membership.handedOver.promise]);
+  }
+
+  override async close(): Promise<void> {
+    const { clock } = this.worker;
+    this.stopping.abort();
+    for (const timer of this.drainTimers) timer.cancel();
+    this.membership?.leave();
+    for (const partition of this.membership?.partitions ?? []) partition.close('its worker is closing');
+    const waitMs = Math.max(this.drainEndMs - clock.nowMs(), CLOSE_MS);
+    await waitAtMost(clock, waitMs, Promise.all(this.endings.values()));
+    await super.close();
+  }
+
+  protected newMembership(client: ClusterClient, lease: MetadataLease): PartitionMembership {
+    return new PartitionMembership(this, client, lease);
+  }
+
+  /** @throws RpcError `PARTITION_MOVED`, `PARTITION_MISMATCH`, `INPUT_INVALID` */
+  private admit(call: PartitionCall): Partition {
+    const { membership } = this;
+    const { context } = call;
+    const partition = membership?.shards[this.numbers.get(context.headers[PARTITION_HEADER]) ?? -1];
+    // The last worker keeps its partitions only for the calls that draining workers still have to finish.
+    const isServed = membership?.isLast !== true || unobserved(context.peer).role === 'worker';
+    if (isServed && partition?.opened !== undefined && partition.isHeld && partition.calls.accepts(call))
+      return partition;
+    throw asRejection(this.rejectionOf(context));
+  }
+
+  private rejectionOf({ method, headers }: CallContext): RpcError {
+    const { name, count } = this.settings;
+    const { clusterCount } = this;
+    const target = parsePartitionHeader(headers[PARTITION_HEADER]);
+    if (target === undefined) {
+      return RpcError.of(
+        'INPUT_INVALID',
+        `${method} belongs to a partition: call it through at() or all() of its definition`,
+      );
+    }
+    if (clusterCount !== undefined && target.count !== clusterCount) {
+      const message = `${name} has ${clusterCount} partitions in the cluster, but ${target.count} in the caller's definition`;
+      return RpcError.of('PARTITION_MISMATCH', message);
+    }
+    // If only this worker has the wrong count, the others serve the call.
+    const rejection = (clusterCount ?? count) === count ? this.rejection : undefined;
+    const { where, ...owner } = this.locate(target.number);
+    return rejection ?? RpcError.of('PARTITION_MOVED', `partition ${target.number} of ${name} ${where}`, owner);
+  }
+
+  /** The text of an exception stays in the cluster, as that of a handler does. */
+  protected override locate(number: number): ShardLocation {
+    const { membership, worker } = this;
+    const partition = membership?.shards[number];
+    if (partition?.isHeld === true && partition.opened === undefined)
+      return { where: `is being opened by worker ${worker.id}` };
+    if (this.failures.byPartition.has(number) && membership?.owners.claims.has(number) === false) {
+      return { where: `could not be opened; the log of worker ${worker.id} has the cause` };
+    }
+    return super.locate(number);
+  }
+}
+
+/** The share of a drain's timeout for which streams may run. */
+const STREAMS_SHARE = 0.75;
+/** How long a worker that closes without a drain waits for `close`. */
+const CLOSE_MS = 2_000;

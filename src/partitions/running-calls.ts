@@ -1,0 +1,172 @@
+import { LIMITS, onAbort, type RpcError, type Timer } from '../base/index.js';
+import { type CallContext, callOf } from '../rpc/index.js';
+import type { WorkerHost } from '../worker/index.js';
+import type { PartitionSettings } from './api.js';
+
+export interface PartitionCall {
+  readonly context: CallContext;
+  readonly isStream: boolean;
+  /** Whether it is a stream that its caller continues at the next owner, so that a move need not wait for it. */
+  readonly isResumable: boolean;
+  /** The partitions and actors whose running calls wait for this one, if any. */
+  readonly chain: string | undefined;
+}
+
+/** The partition of a {@link RunningCalls}. */
+export interface CallsOwner {
+  /** Its name in a chain. */
+  readonly turnId: string;
+  /** Called when a move has nothing more to wait for. */
+  close(): void;
+  /** Called when {@link RunningCalls.isBusy} has changed. */
+  onBusyChange(): void;
+}
+
+/**
+ * The calls of an open partition, and how a move waits for them without failing any:
+ *
+ * ```text
+ *            leave               the calls that were          no call
+ *  serving ---------> leaving ---- running have ended ---> finishing ------> ended
+ *     ^                  | moveWaitMs                          | moveWaitMs
+ *     |                  v                                     |
+ *     +------------- postponed <-------------------------------+
+ *      the awaited calls have ended
+ * ```
+ *
+ * While `leaving`, only new streams are held back, so that one long call does not block the short ones. While `finishing`, all
+ * new calls are.
+ */
+export class RunningCalls {
+  private phase: 'serving' | 'leaving' | 'finishing' | 'postponed' | 'ended' = 'serving';
+  private readonly running = new Set<PartitionCall>();
+  /** The calls whose end ends the phase. */
+  private awaited = new Set<PartitionCall>();
+  private readonly idle = Promise.withResolvers<void>();
+  private isUrgent = false;
+  private timer: Timer | undefined;
+  private readonly owner: CallsOwner;
+  private readonly worker: WorkerHost;
+  private readonly settings: PartitionSettings;
+
+  constructor(owner: CallsOwner, worker: WorkerHost, settings: PartitionSettings) {
+    this.owner = owner;
+    this.worker = worker;
+    this.settings = settings;
+  }
+
+  /** Whether calls have postponed a move, and are still running. */
+  get isBusy(): boolean {
+    return this.phase === 'postponed';
+  }
+
+  /** Whether a call runs here, instead of waiting for the next owner. */
+  accepts(call: PartitionCall): boolean {
+    switch (this.phase) {
+      case 'serving':
+      case 'postponed':
+        return true;
+      case 'leaving':
+        return !call.isStream || call.isResumable || this.mayBeAwaited(call);
+      case 'finishing':
+        return this.mayBeAwaited(call);
+      case 'ended':
+        return false;
+    }
+  }
+
+  add(call: PartitionCall): void {
+    this.running.add(call);
+    if (this.phase === 'finishing') this.awaitCall(call);
+  }
+
+  /** Idempotent. */
+  delete(call: PartitionCall): void {
+    this.running.delete(call);
+    if (this.awaited.delete(call)) this.advance();
+  }
+
+  /**
+   * Begins a move, and aborts the `drainSignal` of the streams that it waits for.
+   *
+   * @param isUrgent whether the move cannot be postponed
+   */
+  leave(why: RpcError, isUrgent: boolean): void {
+    this.isUrgent = isUrgent;
+    if (this.phase !== 'serving' && !(isUrgent && this.phase === 'postponed')) return;
+    for (const { context, isStream } of this.running) if (isStream) callOf(context)?.askToFinish?.(why);
+    this.enter('leaving');
+  }
+
+  /** Reverses {@link leave}, unless it is too late. */
+  stay(): void {
+    if (this.phase !== 'leaving' && this.phase !== 'finishing') return;
+    this.timer?.cancel();
+    this.phase = 'serving';
+    this.awaited.clear();
+  }
+
+  stopStreams(error: RpcError): void {
+    for (const { context, isStream } of this.running) if (isStream) callOf(context)?.stop?.(error);
+  }
+
+  /** Fails the calls that are still running, and accepts no more. Resolves when their handlers have ended. */
+  end(error: RpcError): Promise<void> {
+    if (this.phase !== 'ended') {
+      this.enter('ended');
+      for (const { context } of this.running) callOf(context)?.stop?.(error);
+    }
+    return this.idle.promise;
+  }
+
+  private enter(phase: 'leaving' | 'finishing' | 'ended'): void {
+    this.phase = phase;
+    this.timer?.cancel();
+    if (phase !== 'ended') {
+      this.timer = this.worker.clock.setTimer(this.settings.moveWaitMs, () => this.postpone(), { unref: true });
+    }
+    this.awaited = new Set();
+    for (const call of this.running) this.awaitCall(call);
+    this.advance();
+  }
+
+  private advance(): void {
+    if (this.awaited.size > 0) return;
+    if (this.phase === 'leaving') this.enter('finishing');
+    else if (this.phase === 'finishing') this.owner.close();
+    else if (this.phase === 'ended') this.idle.resolve();
+    else {
+      this.phase = 'serving';
+      this.owner.onBusyChange();
+    }
+  }
+
+  private postpone(): void {
+    if (this.isUrgent) return;
+    this.phase = 'postponed';
+    this.owner.onBusyChange();
+  }
+
+  /** A handler that ignores the end of its call must not hold the partition for ever. */
+  private awaitCall(call: PartitionCall): void {
+    if (call.isResumable && this.phase !== 'ended') return;
+    this.awaited.add(call);
+    const graceMs = call.isStream ? LIMITS.streamHandlerGraceMs : this.settings.hookTimeoutMs;
+    const abandonLater = (): void => void this.worker.clock.setTimer(graceMs, () => this.delete(call), { unref: true });
+    const { signal } = call.context;
+    if (signal.aborted) abandonLater();
+    else onAbort(signal, abandonLater);
+  }
+
+  /**
+   * Whether a running call may be waiting for this one, and would deadlock without it. That is certain if the chain names this
+   * partition. Otherwise two moving partitions may be waiting for each other. Such calls are accepted only while one without a
+   * chain is awaited, so that a steady flow of them cannot block the move.
+   */
+  private mayBeAwaited({ chain }: PartitionCall): boolean {
+    if (chain === undefined) return false;
+    return (
+      chain.split(',').includes(this.owner.turnId) || this.awaited.values().some((call) => call.chain === undefined)
+    );
+  }
+}
