@@ -187,7 +187,8 @@ timeout_ms = "10s"
 - All nodes read an option unless roles are named.
 
 Other pages have the options of [methods](services.md#method-options), [calls](services.md#call-options),
-[worker pools](worker-pools.md#options), [jobs](jobs.md#options-of-a-submit), [actors](actors.md#options-of-implementactor) and the
+[worker pools](worker-pools.md#options), [jobs](jobs.md#options-of-a-submit), [actors](actors.md#options-of-implementactor),
+[partitions](partitions.md#options-of-implementpartitioned) and the
 [HTTP gateway](http.md#options). The [API reference](api.md) has those that a file cannot set, such as \`tls\`, \`services\` and \`logger\`.
 
 ## Presets

@@ -234,7 +234,7 @@ export class CallLoop implements CallView {
       case 'awaitCallId':
         return callIdWait(worker, error, this.env.clock);
       case 'awaitSlot':
-        return this.switchTo(QueuedPicker).awaitSlot(error);
+        return (this.picker instanceof OwnerPicker ? this.picker : this.switchTo(QueuedPicker)).awaitSlot(error);
       case 'findOwner':
         // A caller without the method's definition learns only now that it is sharded.
         if (this.options?.worker !== undefined) return shardedError(this.method);
@@ -368,7 +368,7 @@ export function pickFirst(
   options: ClusterCallOptions | undefined,
 ): RemoteWorker | undefined {
   const sharding = shardingOf(method.definition);
-  if (sharding !== undefined) return knownOwner(env, sharding, options);
+  if (sharding !== undefined) return isLimited(method.definition) ? undefined : knownOwner(env, sharding, options);
   if (startsQueued(method, options)) return undefined;
   const route = env.router.route(method.name, options?.filter);
   return route.isLimited ? undefined : env.router.pick(route, options);

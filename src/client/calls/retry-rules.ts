@@ -13,7 +13,7 @@ export interface Rule {
    * - `failOver`: another worker immediately, or `backOff` if the call has failed at all of them
    * - `pick`: as for a new call
    * - `pickWithCapacity`: a worker that is not overloaded, or `fail` if there is none
-   * - `awaitSlot` changes the mode to `queued`, and `findOwner` to `owner`
+   * - `awaitSlot` changes the mode `balanced` to `queued`, and `findOwner` any mode to `owner`
    */
   readonly next:
     | 'fail'
@@ -72,7 +72,7 @@ export const RULES = {
   noCallId: { balanced: AWAIT_CALL_ID, queued: AWAIT_CALL_ID, owner: AWAIT_CALL_ID },
   noStream: { balanced: failOver('free'), queued: failOver('unlimited'), owner: backOff('token') },
   atLimit: { balanced: AT_LIMIT, queued: AWAIT_SLOT, owner: AT_LIMIT },
-  noSlot: { balanced: AWAIT_SLOT, queued: AWAIT_SLOT, owner: AT_LIMIT },
+  noSlot: { balanced: AWAIT_SLOT, queued: AWAIT_SLOT, owner: AWAIT_SLOT },
   // One busy actor must not use up the retry budget of all calls.
   mailboxFull: {
     balanced: AT_LIMIT,

@@ -79,6 +79,11 @@ describe('a call to a partition', () => {
     }
   });
 
+  it('rejects the option worker', async () => {
+    const error = await sim.run(errorOf(sim.at(0).where(0, { worker: 'w1' })));
+    expect(error).to.include({ reason: 'INPUT_INVALID', maybeExecuted: false });
+  });
+
   it('cannot be a job', async () => {
     const error = await sim.run(errorOf(jobs(sim.caller).service(sim.rooms).where(0)));
     expect(error.message).to.include('cannot be a job');

@@ -62,6 +62,21 @@ describe('partitions that move', () => {
     expectOrderly(sim);
   });
 
+  it('take the calls along that wait for a slot, also after a crash', async () => {
+    const sim = await PartitionCluster.start('slots');
+    const [first, second] = await sim.add('w1', 'w2');
+    const stop = steadily(sim, 48, (lane) => sim.at(lane % 12).limited(50, { idempotent: true }));
+    await sim.add('w3');
+    expect(await sim.run(first!.drain())).to.equal(true);
+    await sim.settle();
+    expectOrderly(sim);
+    sim.crash(second!);
+    await sim.pass(10_000);
+    const { failures, longestMs } = await stop();
+    expect(failures).to.deep.equal([]);
+    expect(longestMs).to.be.below(9_000);
+  });
+
   it('do not deadlock with handlers that call all partitions', async () => {
     const sim = await PartitionCluster.start('nested');
     const [first] = await sim.add('w1', 'w2');

@@ -13,8 +13,10 @@ import type { WorkerRoute } from '../../balancing/route.js';
 import { USABILITY } from '../../balancing/strategy.js';
 import type { RemoteWorker } from '../../workers/remote-worker.js';
 import type { CallEnvironment } from '../environment.js';
-import { waitTimeout } from '../waiting-calls.js';
+import { type Wait, waitTimeout } from '../waiting-calls.js';
+import { OwnerSlot } from './owner-slot.js';
 import { type CallView, Picker, type Step } from './picker.js';
+import { needsSlot } from './queued.js';
 
 /**
  * Searches for the owner of a call's shard; see `src/rpc/sharding.ts`. An unresponsive owner gets no call, because the outcome
@@ -32,6 +34,7 @@ export class OwnerPicker extends Picker {
   private target: NodeId | undefined;
   /** A draining worker that has rejected the call. Asking it again would risk a call in flight when it closes. */
   private avoided: RemoteWorker | undefined;
+  private lastWait: OwnerSlot | undefined;
 
   constructor(call: CallView) {
     super(call);
@@ -46,7 +49,7 @@ export class OwnerPicker extends Picker {
     const worker = this.pickWorker(route);
     if (worker !== undefined) {
       this.owners[this.shard] = worker.record.id;
-      return worker;
+      return this.withSlot(worker);
     }
     const error = noWorker(route, env.router.known, env.watcher?.lastError);
     // If any worker has served these shards, a lack of workers is treated as a deployment, not a wrong name.
@@ -64,7 +67,14 @@ export class OwnerPicker extends Picker {
     this.misses += 1;
     const owner = this.misses <= 2 && call.env.clock.nowMs() < this.endMs ? this.usableOwner() : undefined;
     const timeoutError = (): RpcError => redirectTimeout(error, !Number.isFinite(call.deadlineMs));
-    return owner ?? this.pause(error, timeoutError) ?? timeoutError();
+    return owner === undefined ? (this.pause(error, timeoutError) ?? timeoutError()) : this.withSlot(owner);
+  }
+
+  /** Continues after a worker has rejected the call because its method has no free slot. */
+  awaitSlot(error: RpcError): Step {
+    const owner = this.usableOwner();
+    const step = owner && this.withSlot(owner);
+    return step instanceof OwnerSlot ? step : this.backOff(error);
   }
 
   override backOff(error: RpcError): Step {
@@ -75,6 +85,7 @@ export class OwnerPicker extends Picker {
   }
 
   override onEnd(worker: RemoteWorker, error: RpcError | undefined): void {
+    super.onEnd(worker, error);
     // A closing shard accepts nested calls at intervals.
     const isNested = this.call.options?.context !== undefined;
     if (worker.standing.isDraining && !isNested && error?.reason !== 'OVERLOADED') this.avoided = worker;
@@ -83,6 +94,14 @@ export class OwnerPicker extends Picker {
   /** Only the owner can serve the call. */
   override allowsExtraAttempt(): boolean {
     return false;
+  }
+
+  /** A draining or unready worker grants no slots, but may still own partitions. */
+  private withSlot(worker: RemoteWorker): RemoteWorker | Wait {
+    const grantsSlots = (): boolean => !worker.standing.isDraining && worker.unready === undefined;
+    if (!needsSlot(this.call.method.definition, this.call.route()) || !grantsSlots()) return worker;
+    this.lastWait = new OwnerSlot(this, worker, this.lastWait, () => grantsSlots() && this.usableOwner() === worker);
+    return this.lastWait;
   }
 
   /** `undefined` if the attempt after the pause would have no time for its reply, which names what the call waits for. */

@@ -1,5 +1,5 @@
 import { backoffMs, type RpcError } from '../../../base/index.js';
-import { isLimited } from '../../../rpc/index.js';
+import { type AnyMethod, hasStreamInput, isLimited } from '../../../rpc/index.js';
 import type { WorkerRoute } from '../../balancing/route.js';
 import type { RemoteWorker } from '../../workers/remote-worker.js';
 import type { QueuedCall, Slot } from '../queue/subqueue.js';
@@ -80,12 +80,13 @@ export class QueuedPicker extends Picker implements QueuedCall, Wait {
     this.wake?.(error);
   }
 
-  /** Without a reservation, an upload would take its slot after its handler has started, too late for a retry. */
   private waitsForSlot(route: WorkerRoute<RemoteWorker>): boolean {
-    const { definition } = this.call.method;
-    const { kind } = definition;
-    const hasInputStream = kind === 'clientStream' || kind === 'bidiStream';
-    this.needsSlot ||= route.isLimited || isLimited(definition) || hasInputStream;
+    this.needsSlot ||= needsSlot(this.call.method.definition, route);
     return this.needsSlot;
   }
+}
+
+/** Without a reservation, an upload would take its slot after its handler has started, too late for a retry. */
+export function needsSlot(definition: AnyMethod, route: WorkerRoute<RemoteWorker>): boolean {
+  return route.isLimited || isLimited(definition) || hasStreamInput(definition.kind);
 }
