@@ -6,6 +6,7 @@ import {
   type Caller,
   type ClientMethod,
   type ClusterCallOptions,
+  JOB_PROGRESS,
   type MethodRef,
   type Methods,
   methodRef,
@@ -29,7 +30,7 @@ import {
   submissionOf,
 } from './options.js';
 import { JOB_HEADER, parseJobHeader } from './protocol/job-header.js';
-import { idConflict, type ParentRef, type SubmitRequest } from './protocol/messages.js';
+import { fromBytes, idConflict, type ParentRef, type SubmitRequest } from './protocol/messages.js';
 import type { JobQueueStatus, JobSettings, JobStatus } from './protocol/status.js';
 import { changeJobs } from './selection.js';
 import { submitInParts } from './staged-submit.js';
@@ -80,13 +81,16 @@ export function jobs(client: JobCaller): Jobs {
 }
 
 /** Returns the job that a handler is running, or `undefined` in a direct call. A node that may call the method can forge it. */
-export function jobOf({ headers }: Pick<CallContext, 'headers'>): CurrentJob | undefined {
+export function jobOf<Progress = unknown>({ headers }: Pick<CallContext, 'headers'>): CurrentJob<Progress> | undefined {
   const header = parseJobHeader(headers[JOB_HEADER]);
-  return header && { id: header.id, attempt: header.attempt, isLastAttempt: header.isLastAttempt };
+  if (header === undefined) return undefined;
+  const job = { id: header.id, attempt: header.attempt, isLastAttempt: header.isLastAttempt };
+  const progress: string | undefined = Reflect.get(headers, JOB_PROGRESS);
+  return progress === undefined ? job : { ...job, progress: fromBytes(Buffer.from(progress, 'base64')) as Progress };
 }
 
 /** The job that a handler is running. */
-export interface CurrentJob {
+export interface CurrentJob<Progress = unknown> {
   readonly id: string;
   /** Counts from 1. An attempt that was lost or aborted is repeated with the same number. */
   readonly attempt: number;
@@ -95,6 +99,8 @@ export interface CurrentJob {
    * a whole batch is not the job's own error.
    */
   readonly isLastAttempt: boolean;
+  /** The last message that an earlier attempt has yielded, of an unchecked type. After a crash or a restore it can be an older one. */
+  readonly progress?: Progress;
 }
 
 /** A `ClusterClient`, or a handler's `context.client`. */

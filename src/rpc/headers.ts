@@ -5,6 +5,12 @@ import type { Headers } from './service.js';
 export const USER_HEADER = 'flotilla-user';
 
 /**
+ * The key under which the headers of a job's attempt hold the progress of an earlier one, in base64. It is a symbol, because the
+ * value may be too large for a call to which the handler passes its headers.
+ */
+export const JOB_PROGRESS = Symbol.for('flotilla-rpc.jobProgress');
+
+/**
  * Sent by a caller that reopens an interrupted server stream. If the method has `resume`, a draining server then ends the
  * stream immediately.
  *

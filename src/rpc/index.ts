@@ -41,7 +41,7 @@ export { checkReply } from './check-reply.js';
 export { type ErrorOf, type ErrorSchemas, isDeclaredError, type MethodErrors, withErrors } from './declared-errors.js';
 export { earlierNamesOf } from './earlier-names.js';
 export { fairnessKeyOf, NO_KEY } from './fairness-key.js';
-export { RESUME_HEADER, replyHeaderEntries, USER_HEADER } from './headers.js';
+export { JOB_PROGRESS, RESUME_HEADER, replyHeaderEntries, USER_HEADER } from './headers.js';
 export {
   type ClientInterceptor,
   type ClientInvoke,

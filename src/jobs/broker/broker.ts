@@ -223,6 +223,7 @@ export class JobBroker {
     const isSweep = deps.clock.nowMs() - this.sweptMs >= SWEEP_MS / 2;
     if (isSweep) {
       this.sweptMs = deps.clock.nowMs();
+      this.workers.storeProgress();
       this.workers.expire();
       this.unserved.update(table.queues.values());
       this.quotaWatch.update();

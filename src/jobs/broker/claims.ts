@@ -171,7 +171,8 @@ export class Claims {
     this.stopping.set(key, claim);
     // Removing jobs is how a full store gets space, so it must need none.
     if (this.table.journal.outOfSpace !== undefined) return [];
-    return [[key, encodeRecord({ ...claim.record, message: 0, headers: undefined, error: undefined, attempts: [] })]];
+    const omitted = { message: 0, headers: undefined, error: undefined, progress: undefined, attempts: [] };
+    return [[key, encodeRecord({ ...claim.record, ...omitted })]];
   }
 
   private forgetStopped(claim: Claim): void {

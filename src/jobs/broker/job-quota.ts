@@ -43,6 +43,14 @@ export class JobQuota {
     return growthBytes <= ALLOWANCE_BYTES || this.excessOf(ownerOf(record), growthBytes) === undefined;
   }
 
+  /** Whether a progress message may replace the stored one. */
+  hasSpaceForProgress(record: JobRecord, progress: Uint8Array): boolean {
+    const growthBytes = progress.length - (record.progress?.length ?? 0);
+    const fits = growthBytes <= 0 || this.excessOf(ownerOf(record), growthBytes, ACCEPTED_WORK_SHARE) === undefined;
+    if (!fits) this.warn(`the progress of the jobs of ${ownerOf(record)} is not stored: raise metadata.jobBytesMax`);
+    return fits && this.allowsAttempts();
+  }
+
   /**
    * Whether a submitter's jobs of a method must wait, because their results would otherwise fill the directors' memory.
    * Its other methods, and other submitters, continue.

@@ -29,7 +29,7 @@ export function changesAfter(record: JobRecord, end: AttemptEnd, circumstances: 
   switch (end.type) {
     case 'succeeded': {
       const attempts = attemptsWith(record, 'succeeded', wallMs);
-      return { state: 'succeeded', atMs: wallMs, message: end.output, error: undefined, attempts };
+      return { state: 'succeeded', atMs: wallMs, message: end.output, progress: undefined, error: undefined, attempts };
     }
     case 'failed': {
       const outcome = end.isRejected ? 'rejected' : 'failed';

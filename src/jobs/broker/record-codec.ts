@@ -9,7 +9,7 @@ import { fromBytes, type JobPolicy, type Submitter, toBytes } from '../protocol/
 import { ATTEMPT_OUTCOMES, JOB_STATES, type JobAttempt, type JobError, type JobState } from '../protocol/status.js';
 import type { JobRecord, StoredAttempt, StoredClaim, StoredParent, StoredRestart } from './record.js';
 
-export const RECORD_FORMAT = 4;
+export const RECORD_FORMAT = 5;
 
 export function encodeRecord(record: JobRecord): Uint8Array {
   const fields: RecordFields = [
@@ -36,14 +36,20 @@ export function encodeRecord(record: JobRecord): Uint8Array {
     record.isOverQuota || null,
     record.workerLosses === record.losses ? null : record.workerLosses,
   ];
-  const { inputDigest, formerParent, trial, batchSizeMax, reads } = record;
-  if ((inputDigest ?? formerParent ?? trial ?? batchSizeMax ?? reads) !== undefined) {
-    fields.push(3, inputDigest ?? null, formerParent ?? null, trial ?? null, batchSizeMax ?? null);
-  }
-  if (reads !== undefined) fields.push(RECORD_FORMAT, reads);
+  appendLaterFormats(fields, record);
   // Most jobs have the defaults in the last fields.
   while (fields.at(-1) === null) fields.pop();
   return toBytes(fields, 'job');
+}
+
+/** Appends the formats up to the last one whose fields the record uses. */
+function appendLaterFormats(fields: RecordFields, record: JobRecord): void {
+  const { inputDigest, formerParent, trial, batchSizeMax, reads, progress } = record;
+  if ((inputDigest ?? formerParent ?? trial ?? batchSizeMax ?? reads ?? progress) !== undefined) {
+    fields.push(3, inputDigest ?? null, formerParent ?? null, trial ?? null, batchSizeMax ?? null);
+  }
+  if ((reads ?? progress) !== undefined) fields.push(4, reads ?? null);
+  if (progress !== undefined) fields.push(RECORD_FORMAT, progress);
 }
 
 /** @throws FlotillaError `FORMAT_UNSUPPORTED` */
@@ -78,6 +84,8 @@ export function decodeRecord(bytes: Uint8Array): JobRecord {
     batchSizeMax,
     _format4,
     reads,
+    _format5,
+    progress,
   ] = fromBytes(bytes) as RecordFields;
   if (format > RECORD_FORMAT) throw unsupportedFormat('a job record', format, RECORD_FORMAT);
   return {
@@ -97,7 +105,8 @@ export function decodeRecord(bytes: Uint8Array): JobRecord {
     error: error ?? undefined,
     attempts: attempts?.map(decodeAttempt) ?? [],
     permissions: permissions ?? undefined,
-    reads,
+    reads: reads ?? undefined,
+    progress,
     requestId: requestId ?? undefined,
     transactionDigest: transactionDigest ?? undefined,
     parent: parent ?? undefined,
@@ -165,7 +174,10 @@ type RecordFields = [
   batchSizeMax?: number | null,
   // Format 3 ends here.
   format4?: number,
-  reads?: readonly string[],
+  reads?: readonly string[] | null,
+  // Format 4 ends here.
+  format5?: number,
+  progress?: Uint8Array,
 ];
 
 type ClaimFields = readonly [token: string, link: string, worker: string, isIdempotent: boolean];

@@ -47,6 +47,8 @@ export interface JobRecord {
   permissions: readonly string[] | undefined;
   /** What its handler has read about its caller. */
   reads?: CallerReads;
+  /** The latest stored message of its stream, for the next attempt. */
+  progress?: Uint8Array | undefined;
   /** See `SubmitRequest.requestId`. */
   readonly requestId: number | undefined;
   /** Identifies the transaction that was committed with the job. */

@@ -92,7 +92,7 @@ const error = v.object({
 
 const permissions = v.optional(list(text(LIMITS.jobPermissionCharsMax), LIMITS.jobPermissionsMax));
 
-const check = { token, permissions, reads: permissions };
+const check = { token, permissions, reads: permissions, progress: v.optional(message) };
 const askedWith = v.optional(v.custom(isRecord, 'must be an object'));
 
 const report = v.variant('type', [

@@ -22,6 +22,7 @@ export interface Claim {
   /** Whether its job has children that have not ended. */
   isParent: boolean;
   progress: { readonly output: Uint8Array; readonly sequence: number; readonly seen: string } | undefined;
+  progressStoredMs?: number;
 }
 
 /** What the leader knows about one worker process. */
@@ -154,6 +155,7 @@ function orderOf({ token, entry, record }: Claim, input: Uint8Array): AttemptOrd
   const { submitter, headers, policy, failures, restart, parent, isUnbatched, batchSizeMax } = record;
   let order: AttemptOrder = { token, method, id, stamp, attempt: failures + 1, input, submitter, headers, policy };
   if (restart?.by !== undefined) order = { ...order, restartedBy: restart.by };
+  if (record.progress !== undefined) order = { ...order, progress: record.progress };
   if (parent !== undefined) order = { ...order, isChild: true };
   if (isUnbatched) order = { ...order, isUnbatched };
   else if (batchSizeMax !== undefined) order = { ...order, batchSizeMax };

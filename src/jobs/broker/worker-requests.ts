@@ -106,6 +106,19 @@ export class WorkerRequests {
     return { postponed };
   }
 
+  /** Stores the latest progress of the running jobs for their next attempts. A handler may report it far too often to write each. */
+  storeProgress(): void {
+    const nowMs = this.deps.clock.nowMs();
+    for (const claim of this.claims.running.values()) {
+      const progress = claim.progress?.output;
+      if (progress === undefined || progress === claim.record.progress) continue;
+      const isDue = progress.length <= (nowMs - (claim.progressStoredMs ?? claim.startedMs)) * PROGRESS_BYTES_PER_MS;
+      if (!isDue || !this.quota.hasSpaceForProgress(claim.record, progress)) continue;
+      claim.progressStoredMs = nowMs;
+      this.table.update(claim.entry, claim.record, { progress });
+    }
+  }
+
   /** Ends the claims of silent workers. */
   expire(): void {
     if (this.table.journal.outOfSpace !== undefined) return;
@@ -168,7 +181,9 @@ export class WorkerRequests {
 
   private onEnd(claim: Claim, report: FinalReport): void {
     const { entry, record } = claim;
+    const { progress = claim.progress?.output } = report;
     if (report.type === 'succeeded') record.isOverQuota = !this.quota.hasSpaceForResult(record, report.output);
+    else if (progress !== undefined && this.quota.hasSpaceForProgress(record, progress)) record.progress = progress;
     if (report.type !== 'failed') this.claims.end(claim, report);
     else this.claims.end(claim, this.quota.fitFailure(record, withFailedChild(this.table, entry, report)));
   }
@@ -207,5 +222,7 @@ function protect(record: JobRecord, { permissions, reads }: ReportBase): void {
 
 /** Covers the delay of the last reply, and the interval at which a worker checks its claims. */
 const MARGIN_MS = 3_000;
+/** Limits what the progress of one job adds to the log: large messages are stored less often. */
+const PROGRESS_BYTES_PER_MS = 64;
 /** A worker that has had no job for this long stops asking, until it is woken. */
 const IDLE_MS = 60_000;

@@ -255,6 +255,8 @@ export interface AttemptOrder extends JobRef {
   readonly submitter: Submitter;
   readonly headers: Headers | undefined;
   readonly policy: JobPolicy;
+  /** The latest stored message of an earlier attempt. */
+  readonly progress?: Uint8Array;
   /** Another client that has restarted the job. The handler gets only the permissions that both have. */
   readonly restartedBy?: Submitter;
   /** Whether it may use the slot of a parent. */
@@ -306,6 +308,8 @@ export interface ReportBase {
   readonly permissions?: readonly string[] | undefined;
   /** What the handler has read about its caller so far; see `caller-reads.ts`. */
   readonly reads?: readonly string[] | undefined;
+  /** In the final report of a stream that has not succeeded: its last message, whose own report may not have been sent. */
+  readonly progress?: Uint8Array | undefined;
 }
 
 export interface FailureReport extends ReportBase {

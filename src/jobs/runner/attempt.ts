@@ -14,6 +14,7 @@ import {
   ALL_HEADERS,
   IDENTITY,
   isRedirect,
+  JOB_PROGRESS,
   type LocalCall,
   type LocalCalls,
   type LocalReceiver,
@@ -69,6 +70,8 @@ export class Attempt {
   private readonly waitsForSlot: boolean;
   private peer: JobPeer | undefined;
   private reads: CallerReads;
+  /** The latest message of the handler's stream. */
+  private progress: Uint8Array | undefined;
   private call: LocalCall | undefined;
   private timer: Timer | undefined;
   private stopReason: RpcError | undefined;
@@ -86,11 +89,7 @@ export class Attempt {
   /** Resolves with the final report. Never rejects. */
   async run(listener: AttemptListener): Promise<FinalReport> {
     const { token, method, id: job, attempt } = this.order;
-    const onMessage = (output: Uint8Array): void => {
-      if (!this.isEnding) listener.send({ ...this.check(), type: 'progress', output });
-    };
-    const onCheck = (): void => listener.sendCheck(this.check());
-    this.execute(onMessage, onCheck).then(
+    this.execute(listener).then(
       (output) => this.report.resolve({ token, type: 'succeeded', output }),
       (thrown: unknown) => this.report.resolve(this.reportOf(RpcError.from(thrown))),
     );
@@ -104,7 +103,14 @@ export class Attempt {
       this.deps.logger.warn(fields, 'an attempt of a job failed');
     }
     const check = this.check();
-    return (check.permissions ?? check.reads) === undefined ? report : { ...report, ...check };
+    const progress = report.type === 'succeeded' ? undefined : this.progress;
+    return (check.permissions ?? check.reads ?? progress) === undefined ? report : { ...report, ...check, progress };
+  }
+
+  /** Reports the latest message of a running stream, if there is one. */
+  sendProgress(listener: AttemptListener): void {
+    const { progress: output } = this;
+    if (output !== undefined && !this.isEnding) listener.send({ ...this.check(), type: 'progress', output });
   }
 
   /** Aborts the handler's signal. The attempt ends when the handler does, or is abandoned after `graceMs`. */
@@ -155,14 +161,16 @@ export class Attempt {
     );
   }
 
-  /** The result of a stream is its last message. */
-  private async execute(onMessage: (output: Uint8Array) => void, onCheck: () => void): Promise<Uint8Array> {
+  /** The result of a stream is its last message, which an earlier attempt may have sent. */
+  private async execute(listener: AttemptListener): Promise<Uint8Array> {
     const { calls, clock } = this.deps;
-    const request = this.request(onCheck);
-    let last: Uint8Array | undefined;
+    const request = this.request(() => listener.sendCheck(this.check()));
+    let last = this.order.progress;
     const receive: LocalReceiver = (message, isOfStream) => {
       last = encodeOutput(message);
-      if (isOfStream) onMessage(last);
+      if (!isOfStream) return;
+      this.progress = last;
+      this.sendProgress(listener);
     };
     try {
       this.call = calls.start(request, receive);
@@ -193,6 +201,7 @@ export class Attempt {
     this.peer = new JobPeer(identityOf(submitter), restarter, calls.access, onCheck);
     const isLastAttempt = attempt >= attempts || !calls.isIdempotent(method);
     const header = formatJobHeader({ id, attempt, isLastAttempt, token, method, stamp });
+    const progress = this.order.progress && { [JOB_PROGRESS]: Buffer.from(this.order.progress).toString('base64') };
     return {
       method,
       input: fromBytes(input),
@@ -200,7 +209,7 @@ export class Attempt {
       peer: this.peer,
       certificateError: () =>
         this.withdrawal ?? this.denialOf(restartedBy, 'retried') ?? this.denialOf(submitter, 'submitted'),
-      headers: Object.assign({ [JOB_HEADER]: header }, this.order.headers),
+      headers: Object.assign({ [JOB_HEADER]: header }, this.order.headers, progress),
       onRead: (name) => this.onRead(name, onCheck),
       fairnessKey,
       timeoutMs,

@@ -140,6 +140,8 @@ export class JobRunner {
       .take(request, { signal, idempotent: false, timeoutMs: TAKE_TIMEOUT_MS });
     this.hasOffered = reply.session === session;
     this.session = reply.session;
+    // The previous leader may not have stored the latest progress.
+    if (!this.hasOffered) for (const attempt of this.attempts.values()) attempt.sendProgress(this.reporter);
     if (!this.hasOffered || this.closing.signal.aborted) return undefined;
     this.lease.onReply(sentMs);
     this.stopRevoked(reply);

@@ -126,7 +126,8 @@ export class Reporter implements AttemptListener {
       throw error;
     }
     this.batchBytes = BATCH_BYTES;
-    if (report.type !== 'progress') {
+    if (report.progress !== undefined) this.send({ ...report, progress: undefined });
+    else if (report.type !== 'progress') {
       const reason: RpcReason = error.reason === 'MESSAGE_TOO_LARGE' ? error.reason : 'OUTPUT_INVALID';
       const { code } = REASONS[reason];
       const failure = { code, reason, message: clip(error.message, LIMITS.jobErrorCharsMax), maybeExecuted: true };
@@ -161,7 +162,8 @@ function firstBatch<Report extends ReportBase>(reports: Iterable<Report>, bytesM
 }
 
 function estimatedBytes(report: AttemptReport | ReportBase): number {
-  const bytes = REPORT_BYTES + (report.permissions?.join().length ?? 0) + (report.reads?.join().length ?? 0);
+  let bytes = REPORT_BYTES + (report.permissions?.join().length ?? 0) + (report.reads?.join().length ?? 0);
+  bytes += report.progress?.length ?? 0;
   if ('error' in report) return bytes + LIMITS.jobDetailsBytesMax;
   return 'output' in report ? bytes + report.output.length : bytes;
 }

@@ -5,6 +5,7 @@ import {
   type CallContext,
   type CallPeer,
   type ClusterCallOptions,
+  JOB_PROGRESS,
   type JobCall,
   jobCallOf,
   type MethodRef,
@@ -21,6 +22,7 @@ export interface ContextFacts
   readonly peer: Omit<CallPeer, 'may' | 'demand'>;
   /** Whether the worker has to be told what the handler reads of `peer` and `headers`. */
   readonly isJob: boolean;
+  readonly jobProgress: string | undefined;
 }
 
 /** Returns {@link ContextFacts} as JSON, which is cheaper to send, and which most handlers never parse. */
@@ -40,6 +42,7 @@ export function contextFacts(context: CallContext & PropagatingContext): string 
     propagateHeaders,
     peer,
     isJob,
+    jobProgress: Reflect.get(headers, JOB_PROGRESS),
   };
   return JSON.stringify(facts);
 }

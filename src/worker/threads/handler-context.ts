@@ -10,6 +10,7 @@ import {
   type ClusterCallOptions,
   failedStream,
   isReopenable,
+  JOB_PROGRESS,
   type JobCall,
   MessageSource,
   type Messages,
@@ -106,10 +107,11 @@ class LazyMembers implements ProxyHandler<CallContext> {
     return this.callerOf(this.facts)[name];
   }
 
-  private callerOf({ peer, headers, isJob }: ContextFacts): CallerFacts {
+  private callerOf({ peer, headers, isJob, jobProgress }: ContextFacts): CallerFacts {
     const may = (permission: string) => this.fetch<CallPeer>('peer').may(permission);
     const demand = (permission: string) => this.fetch<CallPeer>('peer').demand(permission);
     const caller = { peer: { may, demand, ...peer }, headers: { ...headers } };
+    if (jobProgress !== undefined) Reflect.set(caller.headers, JOB_PROGRESS, jobProgress);
     if (!isJob) return caller;
     return observedCaller(caller, (name) => this.job()?.onRead(name));
   }

@@ -1,7 +1,8 @@
 import { expect } from 'chai';
+import { defineService, implement } from '../../../src/index.js';
 import { stepOf } from '../../../src/jobs/broker/journal.js';
 import { decodeRecord } from '../../../src/jobs/broker/record-codec.js';
-import { childrenOf, jobs } from '../../../src/jobs/index.js';
+import { childrenOf, jobOf, jobs } from '../../../src/jobs/index.js';
 import { encodeRequest } from '../../../src/metadata/index.js';
 import { rejects } from '../../support/rejects.js';
 import { readProjectFile } from '../../unit/project/project-root.js';
@@ -227,6 +228,20 @@ describe('stored jobs', () => {
       await advance(20_000);
       expect(await run(work.once.list())).to.deep.equal([]);
     });
+  });
+
+  it('have their progress in record format 5, whether they run or have ended', async () => {
+    const { cluster, work, run } = await withKeys(JSON.parse(readProjectFile('test/compat/formats/jobs-5.json')));
+    const Steps = defineService('work', { steps: Work.methods.steps });
+    const resuming = implement(Steps, {
+      async *steps(_last, context) {
+        yield 100 + (jobOf<number>(context)?.progress ?? 0);
+      },
+    });
+    cluster.worker('resuming', [resuming]);
+    await run(work.steps.get('cancelled').retry());
+    const results = ['running', 'cancelled'].map((id) => work.steps.get(id).result());
+    expect(await run(Promise.all(results))).to.deep.equal([104, 101]);
   });
 
   it('are left alone in a later format', async () => {

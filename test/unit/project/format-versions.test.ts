@@ -33,6 +33,7 @@ describe('the storage page', () => {
       ['job record', '1'],
       ['job record', '2'],
       ['job record', '3'],
+      ['job record', '4'],
       ['job record', String(RECORD_FORMAT)],
       ['schedule state', '1'],
       ['schedule state', String(SCHEDULE_FORMAT)],
