@@ -5,7 +5,7 @@
  * Usage: `node dist/examples/metadata/main.js`
  */
 import { Cluster, type Director } from 'flotilla-rpc';
-import { followKeys, increment, Ledger } from './recipes.js';
+import { increment, Ledger } from './recipes.js';
 
 await using cluster = await Cluster.local({ directors: 3, workers: 0, services: [] });
 const client = await cluster.client();
@@ -29,15 +29,15 @@ const stores = [metadata, ...cluster.directors.map((director) => director.metada
 await Promise.all(stores.map(async (store) => await increment(store, 'visits', 10)));
 console.log(`transactions: ${(await metadata.get('visits'))?.text()} visits`);
 
-const copies = followKeys(other.metadata, 'config/');
-await copies.next(); // The first copy is read, and the changes below arrive through the watch.
+// ANCHOR: mirror
+using config = await other.metadata.mirror('config/');
 await metadata.put('config/region', 'south');
 await metadata.delete('config/limits');
-for await (const copy of copies) {
-  if (copy.has('config/limits')) continue;
-  console.log(`watch: ${[...copy].map(([key, value]) => `${key} is ${value}`).join(', ')}`);
-  break;
+for await (const entries of config.changes()) {
+  if (!entries.has('config/limits')) break;
 }
+console.log(`mirror: config/region is ${config.entries.get('config/region')?.text()}`);
+// ANCHOR_END: mirror
 
 // ANCHOR: lease
 const lease = await metadata.lease(5_000);

@@ -1,4 +1,4 @@
-import { type Metadata, RpcError } from 'flotilla-rpc';
+import type { Metadata } from 'flotilla-rpc';
 
 // ANCHOR: change
 /** Increments a counter `steps` times. It is safe to run concurrently. */
@@ -15,31 +15,6 @@ export async function increment(metadata: Metadata, key: string, steps: number):
   }
 }
 // ANCHOR_END: change
-
-// ANCHOR: copy
-/** Yields a local copy of all keys with a prefix, and again after every change. */
-export async function* followKeys(metadata: Metadata, prefix: string): AsyncGenerator<ReadonlyMap<string, string>> {
-  for (;;) {
-    try {
-      const copy = new Map<string, string>();
-      let revision = 0;
-      for await (const page of metadata.pages({ prefix })) {
-        for (const entry of page.items) copy.set(entry.key, entry.text());
-        revision = page.revision;
-      }
-      yield copy;
-      for await (const { key, entry } of metadata.watch({ prefix }, { fromRevision: revision + 1 })) {
-        if (entry === undefined) copy.delete(key);
-        else copy.set(key, entry.text());
-        yield copy;
-      }
-      return;
-    } catch (error) {
-      if (!(error instanceof RpcError && error.reason === 'KV_COMPACTED')) throw error;
-    }
-  }
-}
-// ANCHOR_END: copy
 
 // ANCHOR: ledger
 /** A resource protected by a lock. It rejects any fencing token lower than one that it has seen. */

@@ -13,6 +13,7 @@ export { MetadataEntry, type MetadataValue } from './client/entry.js';
 export type { KeySelector } from './client/keys.js';
 export { MetadataLease } from './client/lease.js';
 export { Metadata } from './client/metadata.js';
+export type { MetadataMirror } from './client/mirror.js';
 export { type CampaignOptions, MetadataElection, MetadataLeadership } from './client/recipes/election.js';
 export { type LockOptions, MetadataLock } from './client/recipes/lock.js';
 export type { ReplyTo } from './client/requests/command-reply.js';

@@ -2,6 +2,7 @@ import type { Consistency, WritePriority } from '../../raft/index.js';
 import type { MetadataEntry, MetadataValue } from './entry.js';
 import type { KeySelector } from './keys.js';
 import type { MetadataLease } from './lease.js';
+import type { MetadataMirror } from './mirror.js';
 import type { HeldLeases } from './recipes/held-leases.js';
 import type { Transaction, TransactionResult } from './transaction.js';
 import type { MetadataWatch, WatchKeysOptions } from './watch.js';
@@ -91,4 +92,5 @@ export interface MetadataApi {
   txn(transaction: Transaction, options?: WriteOptions): Promise<TransactionResult>;
   lease(ttlMs: number, options?: WriteOptions): Promise<MetadataLease>;
   watch(keys: KeySelector, options?: WatchKeysOptions): MetadataWatch;
+  mirror(prefix: string, options?: MetadataCallOptions): Promise<MetadataMirror>;
 }

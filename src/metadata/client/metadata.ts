@@ -29,6 +29,7 @@ import type { LeaseHost } from './held-key.js';
 import { Histories } from './history.js';
 import { checkedKey, type KeySelector, keyOf, keyRangeOf } from './keys.js';
 import { MetadataLease } from './lease.js';
+import { MetadataMirror } from './mirror.js';
 import { OmittedResults } from './omitted-results.js';
 import { DELETE_OPTIONS, LOCK_OPTIONS, limitOf, PUT_OPTIONS, READ_OPTIONS, WRITE_OPTIONS } from './options.js';
 import { MetadataElection } from './recipes/election.js';
@@ -94,7 +95,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
   private closing: Promise<void> | undefined;
 
   /** @param within the underlying store and the RPC to bind this view to; see {@link within} */
-  constructor(deps: MetadataDependencies, within?: { readonly store: Metadata; readonly call: OuterCall }) {
+  constructor(deps: MetadataDependencies, within?: { readonly store: Metadata; readonly call: OuterCall | undefined }) {
     const { backend, clock, random, logger, loadShedding, onShed } = deps;
     this.deps = deps;
     this.call = within?.call;
@@ -281,6 +282,15 @@ export class Metadata implements MetadataApi, AsyncDisposable {
     return new MetadataWatch(this.host, keyRangeOf(keys), options, this.call?.signal);
   }
 
+  /** Loads a local copy of the keys with a prefix. `timeoutMs` applies to each page, and `signal` only to the first load. */
+  async mirror(prefix: string, options: MetadataCallOptions = {}): Promise<MetadataMirror> {
+    const { timeoutMs, signal: opening } = READ_OPTIONS.read(options);
+    // Like a lease, it outlives the call that has created it.
+    const store = new Metadata(this.deps, { store: this, call: undefined });
+    const pages = (signal?: AbortSignal) => store.pages({ prefix }, { consistency: 'linearizable', timeoutMs, signal });
+    return await new MetadataMirror({ ...this.host, pages }, prefix).open(opening);
+  }
+
   /**
    * Discards the history before a revision. Reads and watches that need it fail with `KV_COMPACTED`. Directors also
    * compact old history automatically.
@@ -313,7 +323,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
 
   /** An election among processes of the application. Its keys are `flotilla/elections/NAME/...`. */
   election(name: string): MetadataElection {
-    return new MetadataElection(this, this.deps.clock, name, prefixOf(ELECTIONS, name));
+    return new MetadataElection(this, this.deps.clock, name, prefixOf(ELECTIONS, name), this.call?.signal);
   }
 
   /** Ends the session and the watches. Leases are not revoked, but expire. Idempotent. */

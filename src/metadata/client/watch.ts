@@ -75,6 +75,8 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
     brandClass(MetadataWatch, 'MetadataWatch');
   }
 
+  /** Called when a director has started the watch, and when the watch has to look for one again. @internal */
+  onConnection: ((isConnected: boolean) => void) | undefined;
   private readonly host: WatchHost;
   private readonly request: MetadataWatchRequest;
   private readonly ended = new AbortController();
@@ -202,6 +204,7 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
         if (!error.retryable)
           throw withRequiredPermissions(error, () => [prefixPermission('watch', this.request.range)]);
         this.checkWatchLimit(error);
+        this.onConnection?.(false);
         await backoff.wait(signal);
       } finally {
         unlink();
@@ -231,6 +234,7 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
       this.history.see(message.revision);
       if (message.type === 'started') {
         this.nextRevision ??= message.revision + 1;
+        this.onConnection?.(true);
         yield { events: [], revision: this.revision };
         continue;
       }

@@ -11,7 +11,7 @@ describe('the metadata example', () => {
       'entry: {"perClient":10}, version 1',
       'range: config/limits, config/region',
       'transactions: 40 visits',
-      'watch: config/region is south',
+      'mirror: config/region is south',
       'lease: held, 1 key',
       'lease: revoked, 0 keys',
       'lock: late write of the first holder rejected',

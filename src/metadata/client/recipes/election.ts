@@ -1,4 +1,4 @@
-import { brandClass, type Clock, interruptible, linkSignals, RpcError } from '../../../base/index.js';
+import { brandClass, type Clock, interruptible, linkSignals } from '../../../base/index.js';
 import type { MetadataApi } from '../api.js';
 import type { MetadataEntry, MetadataValue } from '../entry.js';
 import { WATCH_OPTIONS } from '../options.js';
@@ -23,9 +23,12 @@ export class MetadataElection {
   private readonly metadata: MetadataApi;
   private readonly clock: Clock;
   private readonly queue: LockQueue;
+  private readonly outer: AbortSignal | undefined;
   private leadership: MetadataLeadership | undefined;
 
-  constructor(metadata: MetadataApi, clock: Clock, name: string, prefix: string) {
+  /** @param outer the signal of the RPC that `metadata` is bound to */
+  constructor(metadata: MetadataApi, clock: Clock, name: string, prefix: string, outer?: AbortSignal) {
+    this.outer = outer;
     this.metadata = metadata;
     this.clock = clock;
     this.name = name;
@@ -53,41 +56,27 @@ export class MetadataElection {
    * Yields the leader, and again after every change of the leader or of its value; `undefined` while there is none.
    * Ends when the loop exits or the signal is aborted. A leader that is replaced quickly may be skipped.
    */
-  observe(
-    options: { readonly signal?: AbortSignal | undefined } = {},
-  ): AsyncGenerator<MetadataEntry | undefined, void, undefined> {
+  observe(options: { readonly signal?: AbortSignal | undefined } = {}): Leaders {
     return interruptible((left) => this.observeUntil(options.signal, left));
   }
 
-  private async *observeUntil(
-    given: AbortSignal | undefined,
-    left: AbortSignal,
-  ): AsyncGenerator<MetadataEntry | undefined, void, undefined> {
-    const { signal, unlink } = linkSignals(WATCH_OPTIONS.read({ signal: given }).signal, left);
+  private async *observeUntil(given: AbortSignal | undefined, left: AbortSignal): Leaders {
+    const { signal, unlink } = linkSignals(WATCH_OPTIONS.read({ signal: given }).signal, left, this.outer);
     try {
-      yield* this.changes(signal);
+      if (signal.aborted) return;
+      using candidates = await this.metadata.mirror(this.queue.prefix, { signal });
+      signal.addEventListener('abort', () => candidates.close());
+      let lastYielded: string | undefined;
+      for await (const entries of candidates.changes()) {
+        if (signal.aborted) return;
+        const leader = oldest(entries.values());
+        // Another history may use the same revision for another leader.
+        const change = `${leader?.key} ${leader?.modRevision}`;
+        if (change !== lastYielded) yield leader;
+        lastYielded = change;
+      }
     } finally {
       unlink();
-    }
-  }
-
-  private async *changes(signal: AbortSignal): AsyncGenerator<MetadataEntry | undefined, void, undefined> {
-    let lastYielded: string | undefined;
-    while (!signal.aborted) {
-      try {
-        const { entries, revision } = await this.queue.entries(signal);
-        for await (const leader of this.leaders(entries, revision + 1, signal)) {
-          if (signal.aborted) return;
-          // Another history may use the same revision for another leader.
-          const change = `${leader?.key} ${leader?.modRevision}`;
-          if (change !== lastYielded) yield leader;
-          lastYielded = change;
-        }
-        return;
-      } catch (thrown) {
-        // The missed changes have been compacted, so read the state again.
-        if (RpcError.from(thrown).reason !== 'KV_COMPACTED') throw thrown;
-      }
     }
   }
 
@@ -95,26 +84,9 @@ export class MetadataElection {
   async resign(): Promise<void> {
     await this.leadership?.resign();
   }
-
-  /** Yields the leader according to `entries`, then after every batch of changes from `fromRevision` on. */
-  private async *leaders(
-    entries: readonly MetadataEntry[],
-    fromRevision: number,
-    signal: AbortSignal | undefined,
-  ): AsyncGenerator<MetadataEntry | undefined, void, undefined> {
-    const byKey = new Map(entries.map((entry) => [entry.key, entry]));
-    // Created before the reader gets control, so that it belongs to the history of `entries`.
-    const watch = this.metadata.watch({ prefix: this.queue.prefix }, { fromRevision, signal, waitForRoom: true });
-    yield oldest(byKey.values());
-    for await (const { events } of watch.batches()) {
-      for (const { key, entry } of events) {
-        if (entry === undefined) byKey.delete(key);
-        else byKey.set(key, entry);
-      }
-      yield oldest(byKey.values());
-    }
-  }
 }
+
+type Leaders = AsyncGenerator<MetadataEntry | undefined, void, undefined>;
 
 /** A leadership that was won. It lasts until {@link resign}, or until `lost` is aborted. */
 export class MetadataLeadership implements AsyncDisposable {
