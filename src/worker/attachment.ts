@@ -47,10 +47,14 @@ export interface Attachment {
   metrics?(): readonly Metric[];
   /** Called when the worker begins to register. */
   start(): void;
+  /** Called after the first registration. The worker is unready until it resolves, and a rejection fails the start. @internal */
+  prepare?(): Promise<void>;
   /** `Worker.start` waits for it after the first registration, for at most 2 s, and fails if it rejects. */
   ready?(): Promise<void>;
   /** Called when `WorkerHost.unready` has changed. @internal */
   onReadinessChange?(): void;
+  /** Called before any attachment drains. It must settle within `timeoutMs`. @internal */
+  beforeDrain?(timeoutMs: number): Promise<void>;
   /** Called when the worker begins to drain. The worker waits for it at most `timeoutMs`, and keeps its client open that long. */
   drain(timeoutMs: number): Promise<void>;
   /** Called in a drain when the worker's calls have ended, so that none of them can need the attachment. @internal */

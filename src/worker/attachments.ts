@@ -9,6 +9,7 @@ export class Attachments {
   readonly services: readonly Implementation[];
   private readonly host: WorkerHost;
   private readonly all: Attachment[] = [];
+  private beforeDraining: Promise<unknown> | undefined;
   private draining: readonly Promise<void>[] | undefined;
   private closing: Promise<unknown> | undefined;
 
@@ -25,6 +26,10 @@ export class Attachments {
 
   get isEmpty(): boolean {
     return this.all.length === 0;
+  }
+
+  get preparations(): (() => Promise<void>)[] {
+    return this.all.flatMap((attachment) => attachment.prepare?.bind(attachment) ?? []);
   }
 
   metrics(): Metric[] {
@@ -47,11 +52,16 @@ export class Attachments {
   }
 
   /** Begins to drain all attachments. Resolves when the worker may stop accepting calls. */
-  async beginDrain(timeoutMs: number): Promise<void> {
+  async beginDrain(timeoutMs: number, onHandover: () => void): Promise<void> {
     const report = (err: unknown): void => this.host.logger.error(errorFields(err), 'draining a service failed');
-    this.draining ??= this.all.map((attachment) => attachment.drain(timeoutMs).catch(report));
+    const endMs = this.host.clock.nowMs() + timeoutMs;
+    this.beforeDraining ??= Promise.all(this.all.map((each) => each.beforeDrain?.(timeoutMs / 2).catch(report)));
+    await this.beforeDraining;
+    const leftMs = Math.max(0, endMs - this.host.clock.nowMs());
+    onHandover();
+    this.draining ??= this.all.map((attachment) => attachment.drain(leftMs).catch(report));
     const serving = this.draining.filter((_, index) => this.all[index]?.servesWhileDraining === true);
-    await this.settle(serving, timeoutMs / 2);
+    await this.settle(serving, leftMs / 2);
   }
 
   /** Resolves to whether all attachments have drained within `timeoutMs`. */

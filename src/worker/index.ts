@@ -7,6 +7,7 @@ export {
   requiredPermissions,
   type WorkerHost,
 } from './attachment.js';
+export { type LifecycleContext, type LifecycleHooks, lifecycle } from './lifecycle.js';
 export type { WorkerOptions } from './options.js';
 export { Probes } from './probes.js';
 export { isReadiness, type Readiness, type ReadinessOptions, readiness } from './readiness/readiness.js';

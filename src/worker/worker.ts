@@ -1,5 +1,5 @@
 import { AccessControl, AccessFollower } from '../access/index.js';
-import { formatAddress, type NodeId, pause, RpcError, type SocketAddress } from '../base/index.js';
+import { formatAddress, type NodeId, pause, RpcError, type SocketAddress, waitAtMost } from '../base/index.js';
 import { type ClusterClient, type DrainOptions, drainTimeoutMs, NodeClient } from '../client/index.js';
 import { definedOnly, replyCompression, requireFactory, serverLimits } from '../config/index.js';
 import { Directors } from '../discovery/index.js';
@@ -105,6 +105,7 @@ export class Worker implements AsyncDisposable {
   private readonly causes: UnreadyCauses;
   private readonly readiness: ReadinessMonitor;
   private readonly announcer: ReadinessAnnouncer;
+  private prepared: Promise<void> | undefined;
   private http: HttpEndpoint | undefined;
   private pools: HandlerPools | undefined;
   private ignoreSignals: (() => void) | undefined;
@@ -184,12 +185,13 @@ export class Worker implements AsyncDisposable {
   }
 
   /**
-   * Starts a worker: it listens, runs its health checks once, registers at a director, and renews the registration.
+   * Starts a worker: it listens, runs its health checks once, registers at a director, renews the registration,
+   * and runs its start hooks.
    *
    * @throws RpcError `FORBIDDEN` or `UNAUTHENTICATED` when a director rejected it, `WORKER_ID_IN_USE` when another
    *   worker has its id, `CONNECT_FAILED` when no director accepted the registration within `registerTimeoutMs`;
    *   FlotillaError `OPTION_INVALID`, `ID_INVALID`, `ADDRESS_INVALID`, `ADDRESS_IN_USE`, `CERT_MISSING`,
-   *   `CERT_INVALID`, `SERVICE_INVALID`
+   *   `CERT_INVALID`, `SERVICE_INVALID`, `START_HOOK_FAILED`
    */
   static async start(options: WorkerOptions): Promise<Worker> {
     return await Worker.startWith(options, new Probes());
@@ -222,6 +224,7 @@ export class Worker implements AsyncDisposable {
       probes.worker = worker;
       if (checked.registerTimeoutMs > 0) {
         await worker.firstRegistration(checked.registerTimeoutMs);
+        await worker.prepared;
         await Promise.all([worker.attachments.ready(), worker.nodeClient.prepared]);
       }
       if (checked.signalDrain !== undefined) worker.handleSignals(checked.signalDrain);
@@ -343,8 +346,8 @@ export class Worker implements AsyncDisposable {
   }
 
   /**
-   * Shuts the worker down without losing calls. It hands its actors over, notifies the director, rejects new calls with
-   * `DRAINING` (clients send them to other workers), waits at most `timeoutMs` for in-flight calls, and deregisters.
+   * Shuts the worker down without losing calls. It runs its drain hooks, hands its actors over, notifies the director, rejects new
+   * calls with `DRAINING` (clients send them to other workers), waits at most `timeoutMs` for in-flight calls, and deregisters.
    * Meanwhile, those calls can still reach the worker's own services and actors through `context.client`.
    * Then it releases the locks and resigns the leaderships of `client()` and `context.client`, after aborting their
    * `lost` signals, and closes.
@@ -359,8 +362,8 @@ export class Worker implements AsyncDisposable {
     const endMs = clock.nowMs() + timeoutMs;
     const { attachments } = this;
     const reporting = this.jobs.drain(timeoutMs);
-    this.server.startHandover();
-    if (!attachments.isEmpty) await attachments.beginDrain(timeoutMs);
+    if (attachments.isEmpty) this.server.startHandover();
+    else await attachments.beginDrain(timeoutMs, () => this.server.startHandover());
     const leftMs = attachments.isEmpty ? timeoutMs : Math.max(0, endMs - clock.nowMs());
     await this.registration.drain();
     const leaving = this.gossip?.leave();
@@ -419,7 +422,7 @@ export class Worker implements AsyncDisposable {
     this.server.setUnready(this.unready);
     this.jobs.onReadinessChange();
     this.attachments.onReadinessChange();
-    this.announcer.announce(this.unready);
+    if (this.unready !== PREPARING) this.announcer.announce(this.unready);
   }
 
   private begin(): void {
@@ -428,6 +431,9 @@ export class Worker implements AsyncDisposable {
     this.access.onChange(() => {
       if (this.access.may(this.runtime.identity, 'call') === true) this.nodeClient.prepare();
     });
+    if (this.attachments.preparations.length > 0) this.prepared = this.prepare();
+    // Nobody waits for it with a `registerTimeoutMs` of 0. The worker then stays unready.
+    this.prepared?.catch(() => this.causes.set(this.attachments, 'a start hook has failed'));
     this.causes.onChange(() => this.applyReadiness());
     this.directors.onNewHistory(() => {
       for (const part of [this.accessFollower, this.jobs, this.gossip]) part?.onNewHistory();
@@ -439,6 +445,16 @@ export class Worker implements AsyncDisposable {
     this.accessFollower.start();
     this.gossip?.start();
     this.attachments.start();
+  }
+
+  private async prepare(): Promise<void> {
+    this.causes.set(this.attachments, PREPARING);
+    await this.registration.nextAccepted.promise;
+    for (const prepare of this.attachments.preparations) await prepare();
+    this.causes.set(this.attachments, undefined);
+    // A call right after the start would fail if the registry still showed the worker as unready.
+    this.registration.publish();
+    await waitAtMost(this.runtime.clock, PUBLISH_TIMEOUT_MS, this.registration.nextAccepted.promise);
   }
 
   private handleSignals(options: DrainOptions): void {
@@ -657,6 +673,8 @@ function methodsOf({ service }: Implementation, callsMax: number): WorkerMethod[
 const TICKET_SPREAD_MS = 120_000;
 const UNREADY_HELP =
   '1 while a health check, the application, a pool or expired access rules keep the worker from taking work.';
+const PREPARING = 'its start hooks have not finished';
+const PUBLISH_TIMEOUT_MS = 2_000;
 const LINGER_MS = 1_000;
 const LEAVE_TIMEOUT_MS = 1_500;
 /** Time to find a director by gossip, when `join` contains only workers. */

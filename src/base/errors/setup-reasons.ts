@@ -42,6 +42,10 @@ export const SETUP_REASONS = {
     meaning: 'a service definition or implementation is incomplete',
     remedy: 'define each method once and implement all of them',
   }),
+  START_HOOK_FAILED: setup({
+    meaning: "the `onStart` hook of a worker's `lifecycle` has thrown",
+    remedy: "fix the error that is the `cause`; the worker's log has its stack",
+  }),
   NATIVE_UNAVAILABLE: setup({
     meaning: 'the QUIC engine does not load on this platform or thread, and the options rule out TCP',
     remedy: 'run `flotilla engine build`, or leave `transport.engine` and `transport.protocol` at `auto`',

@@ -57,6 +57,8 @@ export class Registration {
   private readonly link: DirectorLink;
   private readonly status: RegistrationStatus;
   private readonly health: ProcessHealth;
+  /** Resolved and replaced whenever a director has accepted the worker's description. */
+  nextAccepted = Promise.withResolvers<void>();
   private readonly departure: Departure;
   private readonly address: RegisteredAddress;
   private readonly ended = new AbortController();
@@ -234,6 +236,8 @@ export class Registration {
     });
     this.accept(answer, 'registrations');
     this.departure.onRegistered();
+    this.nextAccepted.resolve();
+    this.nextAccepted = Promise.withResolvers();
   }
 
   private async renew(found: SocketAddress | undefined): Promise<void> {

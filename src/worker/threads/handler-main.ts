@@ -13,6 +13,7 @@ import {
   type UntypedHandler,
 } from '../../rpc/index.js';
 import { bufferAllOutput, systemClock } from '../../system/index.js';
+import { LIFECYCLE_PREFIX } from '../lifecycle.js';
 import { UnreadyCauses } from '../readiness/causes.js';
 import { ReadinessMonitor } from '../readiness/monitor.js';
 import { isReadiness } from '../readiness/readiness.js';
@@ -68,7 +69,8 @@ async function load(module: string): Promise<Implemented> {
   const exported = exportedImplementations(await importModule(module));
   for (const found of exported) {
     if (isThreaded(found)) continue;
-    const { service, handlers } = implement(found.service, found.handlers as never);
+    const isHooks = found.service.name.startsWith(LIFECYCLE_PREFIX);
+    const { service, handlers } = isHooks ? found : implement(found.service, found.handlers as never);
     const kinds = new Map<string, string>();
     for (const [name, definition] of Object.entries(service.methods)) {
       methods.set(methodName(service.name, name), { definition, handler: handlers[name] as UntypedHandler });

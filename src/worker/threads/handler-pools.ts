@@ -11,6 +11,7 @@ import {
   type UntypedHandler,
   withMessages,
 } from '../../rpc/index.js';
+import { LIFECYCLE_PREFIX } from '../lifecycle.js';
 import { UnreadyCauses } from '../readiness/causes.js';
 import { isThreaded, poolSettings, RUNNER_MODULE } from './in-threads.js';
 import { handlerKind, type Implemented } from './messages.js';
@@ -64,6 +65,7 @@ export class HandlerPools {
         this.pools.push(entry);
       }
       checkImplemented(service, settings.module, await entry.started);
+      checkHooks(services, settings.module, await entry.started);
       served.push(this.pooled(service, entry.pool, `pool-${this.pools.indexOf(entry)}`));
     }
     return served;
@@ -121,6 +123,15 @@ function checkImplemented(service: Service, module: string, implemented: Impleme
       'SERVICE_INVALID',
       `${module} has no ${kind} handler for ${methodName(service.name, name)}`,
     );
+  }
+}
+
+/** A runner runs no hooks, so those that its module exports would be skipped unless the worker has them too. */
+function checkHooks(services: readonly Implementation[], module: string, implemented: Implemented): void {
+  for (const name of implemented.keys()) {
+    if (!name.startsWith(LIFECYCLE_PREFIX) || services.some(({ service }) => service.name === name)) continue;
+    const problem = `${module} exports ${name}, but hooks do not run in a pool`;
+    throw new FlotillaError('SERVICE_INVALID', `${problem}: add them to the services of the worker`);
   }
 }
 
