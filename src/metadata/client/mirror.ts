@@ -85,8 +85,8 @@ export class MetadataMirror implements Disposable {
           this.ending.abort(withRequiredPermissions(error, () => [`read:${this.prefix}*`, `watch:${this.prefix}*`]));
         }
         if (this.state === 'current') backoff.reset();
+        else await backoff.wait(signal);
         if (this.state === 'current' || signal.aborted) this.notify('outdated');
-        await backoff.wait(signal);
       }
     }
   }

@@ -324,11 +324,12 @@ describe('a metadata client that reaches a cluster with the same numbers', () =>
     const history = store.restore([]);
     await store.run(store.client.put('k', 'v'));
     await store.run(history.other.election('e').campaign('new', LONG));
-    const { entries } = store.client;
-    store.client.entries = (...args) => {
-      store.client.entries = entries;
+    const { backend } = Reflect.get(store.client, 'host');
+    const { range } = backend;
+    backend.range = (...args: unknown[]) => {
+      backend.range = range;
+      backend.range(...args);
       store.switchTo(history);
-      return store.client.entries(...args);
     };
     expect((await store.run(store.client.election('e').observe().next())).value?.text()).to.equal('new');
   });
