@@ -1,5 +1,4 @@
 export {
-  type AnsweringDirector,
   askDirectors,
   directorFor,
   GRACE_MS,

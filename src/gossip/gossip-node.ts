@@ -72,7 +72,7 @@ export class GossipNode {
     this.keyring = keyring;
     this.options = init.options;
     const tags = memberTags(init.tags ?? {}, init.role);
-    [this.core, this.calls, this.service] = this.newParts(tags, init.known ?? []);
+    [this.core, this.calls, this.service] = this.newParts(tags);
     this.hub = new EventHub(logger);
     this.timer = new DeadlineTimer(processHealth(clock), () => this.tick(), LIVENESS_TIMER);
     this.transport = new DatagramTransport(init, (datagram, from) => this.receive(datagram, from));
@@ -80,12 +80,12 @@ export class GossipNode {
   }
 
   /** Creates everything that belongs to the keyring's cluster. */
-  private newParts(tags: Tags, known: readonly Alive[]): [GossipCore, MemberCalls, Implementation] {
+  private newParts(tags: Tags): [GossipCore, MemberCalls, Implementation] {
     const { init, clock, keyring, options } = this;
     const { id, address, random } = init;
     const seed = Buffer.from(random.bytes(16)).toString('hex');
     const now = { nowMs: clock.nowMs(), wallMs: clock.wallMs() };
-    const core = new GossipCore({ id, address, tags, options, seed, ...now, known });
+    const core = new GossipCore({ id, address, tags, options, seed, ...now });
     const envelope = new ClusterEnvelope(keyring.clusterId);
     const pump = (): void => this.pump();
     const calls = new MemberCalls({
@@ -179,7 +179,7 @@ export class GossipNode {
     keyring.replace(keys);
     if (isSameCluster) return false;
     this.calls.close();
-    [this.core, this.calls, this.service] = this.newParts(core.self.tags, []);
+    [this.core, this.calls, this.service] = this.newParts(core.self.tags);
     const atMs = this.clock.nowMs();
     for (const member of core.membersWhere(({ id }, state) => id !== this.id && state !== 'left')) {
       this.publish({ type: 'left', member: { ...member, state: 'left' }, atMs });
@@ -426,8 +426,6 @@ export interface GossipNodeOptions {
   readonly logger: Logger;
   /** Whether the node has the deny list of the cluster yet. Until then it does not hand out the keys. Default: true. */
   readonly knowsDenied?: (() => boolean) | undefined;
-  /** Members known from an earlier run. They count as alive until probes fail, and cause no `joined` events. */
-  readonly known?: readonly Alive[] | undefined;
 }
 
 export interface JoinOptions {

@@ -56,13 +56,11 @@ export { jsonPut, readJson } from './protocol/json-records.js';
 export { keyOfText } from './protocol/key-text.js';
 export {
   ALL_KEYS,
-  contains,
   isLongerThanKeys,
   isSingleKey,
   JOB_KEYS,
   type KeyRange,
   type KeyValue,
-  overlap,
   prefixRange,
   RESERVED_PREFIX,
   singleKey,

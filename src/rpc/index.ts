@@ -38,7 +38,7 @@ export { type CallerLifetime, failedCall, failedStream, ownStream } from './chan
 export { CompleteRpcChannel as RpcChannel } from './channel/rpc-channel.js';
 export { stallTimer, withStallLimit } from './channel/stall-timer.js';
 export { checkReply } from './check-reply.js';
-export { type ErrorOf, type ErrorSchemas, isDeclaredError, type MethodErrors, withErrors } from './declared-errors.js';
+export { type ErrorOf, isDeclaredError, type MethodErrors, withErrors } from './declared-errors.js';
 export { earlierNamesOf } from './earlier-names.js';
 export { fairnessKeyOf, NO_KEY } from './fairness-key.js';
 export { JOB_PROGRESS, RESUME_HEADER, replyHeaderEntries, USER_HEADER } from './headers.js';
@@ -92,7 +92,7 @@ export {
 } from './server/call-context.js';
 export { declaredError } from './server/declared-error.js';
 export { asRejection, isHandlerFailure, withPublicDetail } from './server/handler-error.js';
-export { HandlerOutput, holdingOutput } from './server/handler-output.js';
+export { holdingOutput } from './server/handler-output.js';
 export { sortKeys } from './server/input-digest.js';
 export type { JobCall } from './server/job-call.js';
 export type { LocalCall, LocalReceiver } from './server/local-call.js';

@@ -34,7 +34,7 @@ export interface PeerNetworkParts extends LocalDirector {
  * Two directors share one stream for each of the classes `control` and `data`. It keeps the order of the messages. All
  * messages that the groups send in one event-loop iteration leave together.
  */
-export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
+export class PeerNetwork implements RaftNetwork, PeerOwner {
   readonly node: NodeId;
   readonly instance: string;
   readonly counters = new PeerNetworkCounters();
@@ -209,10 +209,6 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
     this.ahead.close();
     for (const peer of this.peers.values()) peer.close(error);
     this.groups.clear();
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.close();
   }
 
   // PeerOwner

@@ -198,10 +198,6 @@ export class DatagramSocket {
     return new Promise((resolve) => this.socket.close(() => resolve()));
   }
 
-  unref(): void {
-    this.socket.unref();
-  }
-
   private wantedFamily(): 0 | 4 | 6 {
     if (this.family === 4) return 4;
     return this.onlyIpv6() ? 6 : 0;
