@@ -1,13 +1,8 @@
 import * as v from 'valibot';
-import type { NodeId } from '../base/index.js';
+import { nodeIdSchema } from '../registry/index.js';
 import { checkReply, defineService, serverStream, unary } from '../rpc/index.js';
 import type { Reach } from './reach.js';
 
-const nodeIdSchema = v.pipe(
-  v.string(),
-  v.regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/),
-  v.transform((id) => id as NodeId),
-);
 const dataIdSchema = v.pipe(v.string(), v.minLength(8), v.maxLength(64));
 const addressSchema = v.pipe(v.string(), v.minLength(3), v.maxLength(300));
 const groupIdSchema = v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(65_535));

@@ -67,12 +67,9 @@ export function identityUri(role: NodeRole, id: NodeId): string {
 
 /** Reads what {@link identityUri} returns. Returns `undefined` when the URI contains no identity. */
 export function parseIdentityUri(uri: string): { role: NodeRole; id: NodeId } | undefined {
-  const match = /^flotilla:\/\/([a-z]+)\/(.+)$/.exec(uri);
-  if (match === null) return undefined;
-  const [, role, id] = match;
-  if (role === undefined || id === undefined || !NODE_ID.test(id)) return undefined;
-  const known = NODE_ROLES.find((candidate) => candidate === role);
-  return known === undefined ? undefined : { role: known, id: id as NodeId };
+  const [, name, id] = /^flotilla:\/\/([a-z]+)\/(.+)$/.exec(uri) ?? [];
+  const role = NODE_ROLES.find((candidate) => candidate === name);
+  return role !== undefined && isNodeId(id) ? { role, id } : undefined;
 }
 
 /**

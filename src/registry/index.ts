@@ -3,6 +3,7 @@ export { Registration } from './client/registration.js';
 export type { RegistrationCounters } from './client/registration-status.js';
 export { RegistryWatcher, type RegistryWatcherDependencies } from './client/watcher.js';
 export { type Liveness, type WorkerChange, WorkerTable } from './client/worker-table.js';
+export { nodeIdSchema } from './messages.js';
 export { recordBytes } from './record-bytes.js';
 export { ClientReports } from './server/client-reports.js';
 export { DirectorDirectory, type DirectorRecord, removalOf } from './server/director-directory.js';

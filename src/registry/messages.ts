@@ -9,7 +9,8 @@ import type { LapsedWorker, RegistryChange, WorkerRecord } from './worker-record
  * filling the memory of every client. List validation stops at the first error: a compressed message of 500 bytes can
  * have half a million of them, which would take seconds to describe.
  */
-const nodeIdSchema = v.pipe(
+
+export const nodeIdSchema = v.pipe(
   v.string(),
   v.regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/),
   v.transform((id) => id as NodeId),

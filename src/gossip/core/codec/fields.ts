@@ -3,6 +3,7 @@ import {
   type ByteReader,
   type ByteWriter,
   FlotillaError,
+  isNodeId,
   MalformedBytes,
   type NodeId,
   type SocketAddress,
@@ -10,7 +11,6 @@ import {
 import { GOSSIP_BOUNDS } from '../bounds.js';
 import type { Tags } from '../messages.js';
 
-const NODE_ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 const IPV4 = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)\.){3}(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)$/;
 
 /** First byte of an address. An IPv4 address follows as four bytes, any other host as text. */
@@ -42,8 +42,8 @@ export function readUint32(from: ByteReader): number {
 
 export function readId(from: ByteReader): NodeId {
   const text = readText(from);
-  if (!NODE_ID.test(text)) throw new MalformedBytes('a node id has characters that are not allowed');
-  return text as NodeId;
+  if (!isNodeId(text)) throw new MalformedBytes('a node id has characters that are not allowed');
+  return text;
 }
 
 /** Encoded size of an id. Ids are ASCII, so each character takes one byte. */
