@@ -11,6 +11,7 @@ import {
   denyFileOf,
   type Fingerprints,
   formatInitializedFile,
+  type InitCertificatesOptions,
   initCertificates,
   isListed,
   readCertificate,
@@ -33,16 +34,8 @@ import { formatTable } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
 import { writeAtomically } from '../output/write-file.js';
 
-interface InitFlags extends JsonFlags {
+interface InitFlags extends CommonFlags, JsonFlags, Omit<InitCertificatesOptions, 'dir'> {
   readonly dir?: string;
-  readonly certs: string;
-  readonly hosts?: readonly string[];
-  readonly directors: number;
-  readonly workers: number;
-  readonly clients: number;
-  readonly days: number;
-  readonly renew: boolean;
-  readonly force: boolean;
 }
 
 interface DenyFlags extends ConnectFlags {

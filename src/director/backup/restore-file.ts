@@ -1,5 +1,5 @@
 import { FlotillaError } from '../../base/index.js';
-import type { FileBytes } from '../../etcd/index.js';
+import type { FileBytes, ImportedSnapshot } from '../../etcd/index.js';
 import { VERSION } from '../../node/index.js';
 import { systemCrc32 } from '../../system/index.js';
 import { type BackupHeader, bufferSource, isBackup, sealBackup, tryBackup } from './backup.js';
@@ -8,15 +8,9 @@ import { type BackupHeader, bufferSource, isBackup, sealBackup, tryBackup } from
 export interface Restorable {
   readonly header: BackupHeader;
   /** What an etcd snapshot contained; missing for a backup. */
-  readonly etcd?: EtcdSummary;
+  readonly etcd?: Omit<ImportedSnapshot, 'state'>;
   /** The bytes of a backup. Each part is valid until the next one is requested. */
   readonly parts: Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
-}
-
-export interface EtcdSummary {
-  readonly keys: number;
-  readonly leases: number;
-  readonly notes: readonly string[];
 }
 
 export type RestoreProgress = (step: string, doneBytes: number, totalBytes: number) => void;

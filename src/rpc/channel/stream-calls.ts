@@ -255,11 +255,7 @@ export class StreamCalls {
   }
 }
 
-interface LargeCall {
-  readonly method: MethodRef;
-  readonly input: unknown;
-  readonly options: CallOptions | undefined;
-  readonly settle: Settle;
+interface LargeCall extends Omit<UnaryRequest, 'deadlineMs'> {
   readonly upload: UploadTicket;
   /** Ends the call before it has a stream. */
   fail(error: unknown): void;
