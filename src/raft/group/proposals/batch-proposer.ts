@@ -141,12 +141,7 @@ export class BatchProposer {
   shiftBatch({ index, term }: LogEntry): PendingBatch | undefined {
     this.applyingIndex = index;
     let found: PendingBatch | undefined;
-    for (
-      let next = this.inFlight.peekFront();
-      next !== undefined && next.index <= index;
-      next = this.inFlight.peekFront()
-    ) {
-      this.inFlight.shift();
+    for (let next = this.shiftUpTo(index); next !== undefined; next = this.shiftUpTo(index)) {
       found = this.settleAt(next, index, term) ?? found;
     }
     this.proposeAfter(index);
@@ -157,6 +152,12 @@ export class BatchProposer {
     this.orphans = this.orphans.filter((batch) => !isDue(batch));
     for (const batch of due) found = this.settleAt(batch, index, term) ?? found;
     return found;
+  }
+
+  /** Removes the oldest batch in flight, unless its entry comes after `index`. */
+  private shiftUpTo(index: LogIndex): PendingBatch | undefined {
+    const next = this.inFlight.peekFront();
+    return next !== undefined && next.index <= index ? this.inFlight.shift() : undefined;
   }
 
   /** Entries up to `index` have been applied. Releases the commands that waited for this. */
@@ -186,12 +187,7 @@ export class BatchProposer {
       'PROPOSAL_UNKNOWN',
       'a snapshot has replaced the log entry before this director applied it',
     );
-    for (
-      let next = this.inFlight.peekFront();
-      next !== undefined && next.index <= index;
-      next = this.inFlight.peekFront()
-    ) {
-      this.inFlight.shift();
+    for (let next = this.shiftUpTo(index); next !== undefined; next = this.shiftUpTo(index)) {
       this.reject(next, error);
     }
     for (const batch of this.orphans) if (batch.index <= index) this.reject(batch, error);
@@ -340,14 +336,7 @@ export class BatchProposer {
   }
 
   private batchesInFlight(): PendingBatch[] {
-    const batches = [...this.orphans];
-    for (let left = this.inFlight.length; left > 0; left -= 1) {
-      const batch = this.inFlight.shift();
-      if (batch === undefined) break;
-      batches.push(batch);
-      this.inFlight.push(batch);
-    }
-    return batches;
+    return [...this.orphans, ...this.inFlight.toArray()];
   }
 }
 

@@ -69,14 +69,8 @@ export class CommandQueue {
 
   /** The earliest deadline of a command. Looks at every command. */
   nextDeadlineMs(): number {
-    let next = Number.POSITIVE_INFINITY;
-    for (const queue of this.queues()) {
-      rotate(queue, (command) => {
-        next = Math.min(next, command.deadlineMs);
-        return true;
-      });
-    }
-    return next;
+    const commands = this.queues().flatMap((queue) => queue.toArray());
+    return commands.reduce((next, { deadlineMs }) => Math.min(next, deadlineMs), Number.POSITIVE_INFINITY);
   }
 
   /** The queue to take from next. */
@@ -91,11 +85,11 @@ export class CommandQueue {
 
   private sweep(queue: Denque<PendingCommand>, nowMs: number, error: RpcError): number {
     const due: PendingCommand[] = [];
-    rotate(queue, (command) => {
-      const isDue = command.deadlineMs <= nowMs;
-      if (isDue) due.push(command);
-      return !isDue;
-    });
+    for (let left = queue.length; left > 0; left -= 1) {
+      const command = queue.shift() as PendingCommand;
+      if (command.deadlineMs <= nowMs) due.push(command);
+      else queue.push(command);
+    }
     let count = 0;
     for (const command of due) {
       this.removed(command);
@@ -109,14 +103,6 @@ export class CommandQueue {
   private removed(command: PendingCommand): void {
     this.bytes -= costOf(command);
     this.length -= command.listed ?? 1;
-  }
-}
-
-/** Removes the items for which `keeps` returns false. The others keep their order. */
-function rotate<T>(queue: Denque<T>, keeps: (item: T) => boolean): void {
-  for (let left = queue.length; left > 0; left -= 1) {
-    const item = queue.shift();
-    if (item !== undefined && keeps(item)) queue.push(item);
   }
 }
 
