@@ -157,10 +157,7 @@ export class Dissemination {
 
   /** The member that failed first, in case the random choice misses the few failed ones among many. */
   private firstFailed(): number | undefined {
-    for (const slot of this.membership.goneSinceMs.keys()) {
-      if (this.context.table.stateOf(slot) === STATE.dead) return slot;
-    }
-    return undefined;
+    return this.membership.goneSinceMs.keys().find((slot) => this.context.table.stateOf(slot) === STATE.dead);
   }
 }
 

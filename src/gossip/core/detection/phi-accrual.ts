@@ -63,12 +63,7 @@ export class PhiAccrual {
     const member = known ?? new RoundTrips();
     this.members.delete(slot);
     this.members.set(slot, member);
-    if (this.members.size > MEMBERS_MAX) {
-      for (const oldest of this.members.keys()) {
-        this.members.delete(oldest);
-        break;
-      }
-    }
+    if (this.members.size > MEMBERS_MAX) this.members.delete(this.members.keys().next().value as number);
     return member;
   }
 }
