@@ -67,8 +67,7 @@ export function withEtcdAccounts(rules: readonly AccessRule[], accounts: EtcdAcc
   const byRoles = new Map<string, readonly string[]>();
   const derived = [...accounts.users].map(([name, { roles }]) => {
     const key = JSON.stringify(roles);
-    const rights = byRoles.get(key) ?? permissionsOfRoles(roles, accounts);
-    byRoles.set(key, rights);
+    const rights = byRoles.getOrInsertComputed(key, () => permissionsOfRoles(roles, accounts));
     return { who: `client:${etcdUserId(name)}`, rights };
   });
   return [...rules.filter(({ who }) => !isEtcdWho(who)), { who: ETCD_CLIENT, rights: [] }, ...derived];
@@ -86,9 +85,7 @@ function permissionsOfRoles(names: readonly string[], { roles }: EtcdAccounts): 
 }
 
 function permissionsOfRole(role: EtcdRole): readonly string[] {
-  const rights = byRole.get(role) ?? role.permissions.flatMap(convertPermission);
-  byRole.set(role, rights);
-  return rights;
+  return byRole.getOrInsertComputed(role, () => role.permissions.flatMap(convertPermission));
 }
 
 function convertPermission({ permType, key, range_end: end }: EtcdPermission): string[] {

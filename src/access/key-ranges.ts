@@ -41,15 +41,12 @@ export function isForGuardedKeys(permission: string): boolean {
 
 /** The permissions that name Flotilla's own keys, by covering no others. */
 export function namingOwnKeys(granted: readonly string[]): readonly string[] {
-  let naming = namingByPermissions.get(granted);
-  if (naming === undefined) {
-    naming = granted.filter((permission) => {
+  return namingByPermissions.getOrInsertComputed(granted, () =>
+    granted.filter((permission) => {
       const keys = keysOfPermission(permission);
       return keys !== undefined && isWithin(OWN_PREFIX, keys);
-    });
-    namingByPermissions.set(granted, naming);
-  }
-  return naming;
+    }),
+  );
 }
 
 /** The keys that a permission names; `undefined` if it is not one for keys. */
@@ -64,18 +61,15 @@ interface GrantedKeys {
 }
 
 function grantedKeys(granted: readonly string[]): GrantedKeys {
-  let known = byPermissions.get(granted);
-  if (known === undefined) {
+  return byPermissions.getOrInsertComputed(granted, () => {
     const all = granted.flatMap((permission) => keysOfPermission(permission) ?? []);
     const of = (kind: KeyAccess): KeyInterval[] =>
       granted.some((permission) => permission.endsWith('*') && `${kind}:`.startsWith(permission.slice(0, -1)))
         ? [{ from: '', to: undefined }]
         : mergeIntervals(all.filter((keys) => keys.kind === kind));
     const hasRanges = granted.some((permission) => parseRangePermission(permission) !== undefined);
-    known = { intervals: { read: of('read'), write: of('write'), watch: of('watch') }, hasRanges };
-    byPermissions.set(granted, known);
-  }
-  return known;
+    return { intervals: { read: of('read'), write: of('write'), watch: of('watch') }, hasRanges };
+  });
 }
 
 function mergeIntervals(intervals: KeyInterval[]): KeyInterval[] {

@@ -3,12 +3,9 @@
  * `flotilla/locks/orders/1/*` then covers the lock `orders/1` and the locks whose names begin with `orders/1/`.
  */
 export function withEncodedNames(permissions: readonly string[]): readonly string[] {
-  let all = cache.get(permissions);
-  if (all === undefined) {
-    all = [...new Set([...permissions, ...permissions.flatMap(encodedForms)])];
-    cache.set(permissions, all);
-  }
-  return all;
+  return cache.getOrInsertComputed(permissions, () => [
+    ...new Set([...permissions, ...permissions.flatMap(encodedForms)]),
+  ]);
 }
 
 function encodedForms(permission: string): string[] {

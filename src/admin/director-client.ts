@@ -86,12 +86,11 @@ export class DirectorClient implements AsyncDisposable {
    * `CONNECTION_LOST` after a few seconds, and can be retried on another one.
    */
   admin(address: string): ClusterAdmin {
-    let admin = this.admins.get(address);
-    if (admin === undefined) {
-      admin = new ClusterAdmin(new SingleDirector(this.deps.channels, directorAt(address), this.deps.clock));
-      this.admins.set(address, admin);
-    }
-    return admin;
+    const { channels, clock } = this.deps;
+    return this.admins.getOrInsertComputed(
+      address,
+      () => new ClusterAdmin(new SingleDirector(channels, directorAt(address), clock)),
+    );
   }
 
   /**

@@ -19,9 +19,7 @@ export class FairQueue<Item> {
   }
 
   push(key: string, item: Item): void {
-    const queue = this.queues.get(key) ?? new Denque<Item>();
-    this.queues.set(key, queue);
-    queue.push(item);
+    this.queues.getOrInsertComputed(key, () => new Denque<Item>()).push(item);
   }
 
   /**

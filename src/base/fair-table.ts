@@ -24,8 +24,7 @@ export class FairTable<Key, Value> {
   set(owner: string, key: Key, value: Value): Key | undefined {
     this.delete(key);
     this.all.set(key, { owner, value });
-    const share = this.byOwner.get(owner) ?? { keys: new Set<Key>(), size: 0 };
-    this.byOwner.set(owner, share);
+    const share = this.byOwner.getOrInsertComputed(owner, () => ({ keys: new Set<Key>(), size: 0 }));
     share.keys.add(key);
     share.size += this.sizeOf(value);
     this.size += this.sizeOf(value);

@@ -47,11 +47,7 @@ export function volatileStorage(newStores: () => GroupStores): DirectorStorage {
         record = value;
       },
     },
-    group: async (id) => {
-      const stores = groups.get(id) ?? newStores();
-      groups.set(id, stores);
-      return stores;
-    },
+    group: async (id) => groups.getOrInsertComputed(id, newStores),
     initialState: async () => undefined,
     close: async () => undefined,
   };

@@ -107,8 +107,7 @@ export class Exposure {
   /** During a deploy, the only worker with a new method may be restarting. */
   private mayReturn(name: string): boolean {
     if (!this.lastSeen.has(name)) return false;
-    const sinceMs = this.missingSinceMs.get(name) ?? systemClock.nowMs();
-    this.missingSinceMs.set(name, sinceMs);
+    const sinceMs = this.missingSinceMs.getOrInsert(name, systemClock.nowMs());
     return systemClock.nowMs() - sinceMs < RESTART_MS_MAX;
   }
 

@@ -144,10 +144,9 @@ export class ActivityLog {
     const sums = new Map<string, { failed: number; latency: LatencyHistogram }>();
     for (const { of, latency } of this.methods.since(all)) {
       if (of.method.startsWith(INTERNAL_PREFIX)) continue;
-      const sum = sums.get(of.method) ?? { failed: 0, latency: new LatencyHistogram() };
+      const sum = sums.getOrInsertComputed(of.method, () => ({ failed: 0, latency: new LatencyHistogram() }));
       sum.latency.merge(latency);
       if (of.code !== 'OK') sum.failed += latency.count;
-      sums.set(of.method, sum);
     }
     return [...sums].slice(0, METHODS_MAX).map(([method, { failed, latency }]) => {
       return { method, failed, buckets: latency.filled() };

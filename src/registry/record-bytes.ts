@@ -4,15 +4,12 @@ type MethodsAndTags = Pick<WorkerRegistration, 'methods' | 'tags' | 'unready'>;
 
 /** Approximate size of a worker's record in a message, rounded up. Methods and tags are what makes it large. */
 export function recordBytes(worker: MethodsAndTags): number {
-  let bytes = known.get(worker);
-  if (bytes === undefined) {
+  return known.getOrInsertComputed(worker, () => {
     const texts = [...worker.methods.map(({ name }) => name), ...Object.entries(worker.tags).flat()];
     for (const { currentName } of worker.methods) if (currentName !== undefined) texts.push(currentName);
     if (worker.unready !== undefined) texts.push(worker.unready);
-    bytes = texts.reduce((sum, text) => sum + Buffer.byteLength(text) + TEXT_BYTES, RECORD_BYTES);
-    known.set(worker, bytes);
-  }
-  return bytes;
+    return texts.reduce((sum, text) => sum + Buffer.byteLength(text) + TEXT_BYTES, RECORD_BYTES);
+  });
 }
 
 /** Records never change, and each is sent to all clients. */

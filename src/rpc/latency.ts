@@ -63,11 +63,9 @@ export class MethodCalls {
 
   failed(trafficClass: TrafficClass, { code }: Pick<RpcError, 'code'>, durationMs: number): void {
     const key = `${trafficClass} ${code}`;
-    let found = this.failures.get(key);
-    if (found === undefined) {
-      found = { method: this.method, trafficClass, code, latency: new LatencyHistogram() };
-      this.failures.set(key, found);
-    }
+    const found = this.failures.getOrInsertComputed(key, () => {
+      return { method: this.method, trafficClass, code, latency: new LatencyHistogram() };
+    });
     found.latency.record(durationMs);
   }
 

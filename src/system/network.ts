@@ -10,12 +10,7 @@ import { FlotillaError } from '../base/index.js';
  * @throws FlotillaError `ADDRESS_UNREACHABLE`
  */
 export function resolveHost(name: string): Promise<readonly string[]> {
-  let lookup = lookups.get(name);
-  if (lookup === undefined) {
-    lookup = lookUp(name).finally(() => lookups.delete(name));
-    lookups.set(name, lookup);
-  }
-  return lookup;
+  return lookups.getOrInsertComputed(name, () => lookUp(name).finally(() => lookups.delete(name)));
 }
 
 /** Whether this machine has an IPv6 address, even if only `::1`. */

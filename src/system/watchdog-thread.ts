@@ -66,9 +66,7 @@ function send(notice: Uint8Array, { host, port }: SocketAddress): void {
 }
 
 function socketOf(family: number): Socket {
-  const socket = sockets.get(family) ?? createSocket(family === 6 ? 'udp6' : 'udp4').on('error', ignore);
-  sockets.set(family, socket);
-  return socket;
+  return sockets.getOrInsertComputed(family, () => createSocket(family === 6 ? 'udp6' : 'udp4').on('error', ignore));
 }
 
 function ignore(): void {}

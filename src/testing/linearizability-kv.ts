@@ -20,9 +20,7 @@ export function checkKvHistory(history: readonly KvOperation[], options: Lineari
   for (const operation of history) {
     // A read without a response has no effect and no result to check.
     if (operation.input.type === 'get' && operation.output === undefined) continue;
-    const ofKey = byKey.get(operation.key);
-    if (ofKey === undefined) byKey.set(operation.key, [operation]);
-    else ofKey.push(operation);
+    byKey.getOrInsert(operation.key, []).push(operation);
   }
   const undecided: string[] = [];
   for (const [key, operations] of byKey) {

@@ -171,9 +171,7 @@ class LinearizationSearch<State, Input, Output> {
 
   private numberOf(state: State): number {
     const key = this.model.keyOf(state);
-    const known = this.states.get(key) ?? this.states.size;
-    this.states.set(key, known);
-    return known;
+    return this.states.getOrInsert(key, this.states.size);
   }
 
   private unlinkCall(call: HistoryEvent<Input, Output>): void {

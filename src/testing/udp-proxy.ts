@@ -167,14 +167,11 @@ export class UdpProxy {
 
   private clientAt(address: SocketAddress): ProxyClient {
     const key = formatAddress(address);
-    let client = this.clients.get(key);
-    if (client === undefined) {
-      client = new ProxyClient(address, openSocket(this.target));
-      const made = client;
-      client.socket.on('message', (datagram) => this.fromTarget(datagram, made));
-      this.clients.set(key, client);
-    }
-    return client;
+    return this.clients.getOrInsertComputed(key, () => {
+      const client = new ProxyClient(address, openSocket(this.target));
+      client.socket.on('message', (datagram) => this.fromTarget(datagram, client));
+      return client;
+    });
   }
 
   /** Applies the faults of a direction to one datagram, and calls `send` for each copy that gets through. */

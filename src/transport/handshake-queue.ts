@@ -2,12 +2,7 @@ import { type Clock, LIMITS, loopBudget, processHealth } from '../base/index.js'
 
 /** Returns the queue of the event loop that uses this clock. All its sockets and both protocols share it. */
 export function handshakeQueue(clock: Clock): HandshakeQueue {
-  let queue = queues.get(clock);
-  if (queue === undefined) {
-    queue = new HandshakeQueue(clock);
-    queues.set(clock, queue);
-  }
-  return queue;
+  return queues.getOrInsertComputed(clock, () => new HandshakeQueue(clock));
 }
 
 /**

@@ -73,8 +73,7 @@ export class LoadRecord {
     this.failed += 1;
     this.latencies.addFailure(latencyMs, cause);
     const key = `${code} ${reason}`;
-    const known = this.errors.get(key) ?? { code, reason, count: 0, message };
-    this.errors.set(key, known);
+    const known = this.errors.getOrInsert(key, { code, reason, count: 0, message });
     known.count += 1;
     if (known.count === 1) this.onNewError?.(known);
   }

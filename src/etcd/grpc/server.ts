@@ -264,9 +264,7 @@ function rejectStream(stream: ServerStream, error: GrpcError): Http2StreamReader
 
 /** A response that consists of trailers only. */
 function failureBlock(error: GrpcError): Buffer {
-  const block = failureBlocks.get(error) ?? encodeHeaders([...RESPONSE_HEADERS, ...errorTrailers(error)]);
-  failureBlocks.set(error, block);
-  return block;
+  return failureBlocks.getOrInsertComputed(error, () => encodeHeaders([...RESPONSE_HEADERS, ...errorTrailers(error)]));
 }
 
 function unknown(path = ''): GrpcError {

@@ -35,9 +35,7 @@ export class LeaseIds {
   /** Like {@link toInternal}, during an import: it gives the ID an alias if it needs one. */
   importId(id: Int64): number {
     if (needsNoAlias(id)) return Number(id);
-    const alias = this.aliases.get(id) ?? FIRST_ALIAS + this.ids.push(id) - 1;
-    this.aliases.set(id, alias);
-    return alias;
+    return this.aliases.getOrInsertComputed(id, () => FIRST_ALIAS + this.ids.push(id) - 1);
   }
 
   /** The table as records of the cluster. Each has a list of IDs, sorted by alias. */

@@ -37,9 +37,7 @@ export class LeaseDeadlines {
     if (this.renewals.size > 2 * this.machine.leaseCount) {
       for (const id of this.renewals.keys()) if (this.hasEnded(id)) this.renewals.delete(id);
     }
-    const renewals = this.renewals.get(lease) ?? { waiting: 0, lastMs: 0, isLogging: false };
-    this.renewals.set(lease, renewals);
-    return renewals;
+    return this.renewals.getOrInsert(lease, { waiting: 0, lastMs: 0, isLogging: false });
   }
 
   deadlineOf({ id, expiresAtMs, ttlMs }: Lease): number {

@@ -83,14 +83,11 @@ interface SharedValue {
 type SharedValues = Readonly<Record<'methods' | 'tags' | 'status', SharedValue>>;
 
 function sharedValuesOf(worker: WorkerRecord): SharedValues {
-  let values = sharedValues.get(worker);
-  if (values === undefined) {
+  return sharedValues.getOrInsertComputed(worker, () => {
     // The status is whatever a row has no place for, so that a new field of the record reaches clients too.
     const { revision, id, instance, certificate, address, bulkPort, methods, tags, ...status } = worker;
-    values = { methods: withDigest(methods), tags: withDigest(tags), status: withDigest(status) };
-    sharedValues.set(worker, values);
-  }
-  return values;
+    return { methods: withDigest(methods), tags: withDigest(tags), status: withDigest(status) };
+  });
 }
 
 function withDigest(value: object): SharedValue {

@@ -35,9 +35,7 @@ export async function replayJournal({ files, logOf, clock, logger }: ReplayOptio
     for (const write of writes) {
       const { group, sequence, incarnation } = write.segmentId;
       const key = `${group} ${sequence} ${incarnation}`;
-      const others = bySegment.get(key);
-      if (others === undefined) bySegment.set(key, [write]);
-      else others.push(write);
+      bySegment.getOrInsert(key, []).push(write);
     }
   }
   for (const writes of bySegment.values()) await applyJournaledWrites(logOf, writes);

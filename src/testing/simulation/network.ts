@@ -151,12 +151,7 @@ export class SimulatedNetwork<T = Uint8Array> {
   }
 
   private direction(name: string): Direction {
-    let direction = this.directions.get(name);
-    if (direction === undefined) {
-      direction = { busyUntilMs: 0, lastArrivalMs: 0 };
-      this.directions.set(name, direction);
-    }
-    return direction;
+    return this.directions.getOrInsert(name, { busyUntilMs: 0, lastArrivalMs: 0 });
   }
 
   private deliverAt(atMs: number, from: string, to: string, payload: T): void {

@@ -12,9 +12,7 @@ const loading = new Map<EngineName | 'auto', Promise<Engine>>();
  * @throws FlotillaError `NATIVE_UNAVAILABLE`, with one line that gives the cause and the remedy
  */
 export function loadEngine(choice: EngineName | 'auto' = 'auto', logger?: Logger): Promise<Engine> {
-  const engine = loading.get(choice) ?? load(choice, logger);
-  loading.set(choice, engine);
-  return engine;
+  return loading.getOrInsertComputed(choice, () => load(choice, logger));
 }
 
 async function load(choice: EngineName | 'auto', logger: Logger | undefined): Promise<Engine> {

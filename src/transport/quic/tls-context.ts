@@ -49,12 +49,7 @@ export class TlsContext extends EndpointCredentials {
   /** Returns the configuration for new connections whose packets have at most `packetBytes`. */
   configFor(packetBytes: number, algorithm: CongestionControl): NativeConfig {
     const key = configKey(packetBytes, algorithm);
-    let config = this.configs.get(key);
-    if (config === undefined) {
-      config = this.build(this.material, packetBytes, algorithm);
-      this.configs.set(key, config);
-    }
-    return config;
+    return this.configs.getOrInsertComputed(key, () => this.build(this.material, packetBytes, algorithm));
   }
 
   protected sealTicketsWith(key: Uint8Array): void {

@@ -71,14 +71,11 @@ export function entrySize(lastAlive: Alive): number {
  * character per byte takes much less memory than a buffer.
  */
 function encodingOf(lastAlive: Alive): string {
-  let encoding = encodings.get(lastAlive);
-  if (encoding === undefined) {
+  return encodings.getOrInsertComputed(lastAlive, () => {
     aliveWriter.clear();
     writeAlive(aliveWriter, lastAlive);
-    encoding = aliveWriter.view().toString('latin1');
-    encodings.set(lastAlive, encoding);
-  }
-  return encoding;
+    return aliveWriter.view().toString('latin1');
+  });
 }
 
 function begin(): void {
