@@ -2,27 +2,38 @@ import type { BenchOptions } from '../harness/arguments.js';
 import { BenchCertificates } from '../harness/certificates.js';
 import { Child } from '../harness/child.js';
 import { figuresOf, type LoadResult } from '../harness/load.js';
+import { rotated } from '../harness/rotation.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
 import { needsRound } from '../harness/spread.js';
 import { type Suite, selected } from '../harness/suite.js';
 import type { Member } from '../systems/actors/node-process.js';
+
+const PARTITION_CASES: Readonly<Record<string, { sizeBytes: number; concurrency: number }>> = {
+  'partition-100B': { sizeBytes: 100, concurrency: 256 },
+  'partition-100KB': { sizeBytes: 100_000, concurrency: 64 },
+};
 
 /**
  * Measures actors with their default lease. `plain` is an ordinary method on the same worker that gets the same message, a key and
  * a number; `bare` gets only the number. `saving` is an actor's method that saves in each call. `map` changes one of 20,000
  * entries of a `Map`. `read1k` and `read100k` read a state of 1 or 100 kB, `save1k` and `save100k` change and save it, and `readOnly`
  * reads the larger one in a `readOnly` method.
+ *
+ * The `partition` cases echo bytes. `flotilla` calls one of 12 partitions, and selects it by its key for each call, as a handler
+ * does. `plain` is the same method in an ordinary service on the same worker.
  */
 export const actorsSuite: Suite = {
-  cases: ['calls', 'idle', 'kill'],
+  cases: ['calls', ...Object.keys(PARTITION_CASES), 'idle', 'kill'],
   systems: ['flotilla', 'plain', 'bare', 'saving', 'map', 'read1k', 'save1k', 'read100k', 'save100k', 'readOnly'],
   goals: [
     { case: 'calls', system: 'flotilla', metric: 'rps', against: { system: 'plain' }, atLeast: 0.7 },
+    { case: 'partition-100B', system: 'flotilla', metric: 'rps', against: { system: 'plain' }, atLeast: 0.9 },
+    { case: 'partition-100KB', system: 'flotilla', metric: 'rps', against: { system: 'plain' }, atLeast: 0.9 },
     { case: 'idle', system: 'flotilla', metric: 'bytesPerActor', atMost: 1_000 },
     { case: 'kill', system: 'flotilla', metric: 'answerMs', atMost: 6_000 },
   ],
   describe: ({ rounds, seconds }) =>
-    `calls: 256 concurrent calls to 1,000 actors, or to 1 with a larger state (4 calls if they are slow), on 1 worker, ${rounds} rounds of ${seconds} s; idle: 100,000 actors; kill: a call made at the SIGKILL of the owner, lease 5 s; 1 director in memory`,
+    `calls: 256 concurrent calls to 1,000 actors, or to 1 with a larger state (4 calls if they are slow), on 1 worker, ${rounds} rounds of ${seconds} s; partition: 256 concurrent echoes of 100 B, or 64 of 100 KB, to 12 partitions; idle: 100,000 actors; kill: a call made at the SIGKILL of the owner, lease 5 s; 1 director in memory`,
   run: async (options, progress) => {
     const cluster = new BenchCluster();
     const rows: Row[] = [];
@@ -31,6 +42,7 @@ export const actorsSuite: Suite = {
       for (const name of selected(actorsSuite.cases, options.cases)) {
         progress.show(name);
         if (name === 'calls') rows.push(...(await measureCalls(cluster, options)));
+        else if (name in PARTITION_CASES) rows.push(...(await measurePartitions(cluster, name, options)));
         else {
           const figure = await (name === 'idle' ? measureIdle : measureKill)(cluster, options);
           rows.push({ suite: 'actors', case: name, system: 'flotilla', ...figure });
@@ -81,25 +93,50 @@ class BenchCluster {
   }
 }
 
-async function measureCalls({ client, worker }: BenchCluster, options: BenchOptions): Promise<Row[]> {
-  const systems = selected(actorsSuite.systems, options.systems).map((system) => ({
+async function measureCalls(cluster: BenchCluster, options: BenchOptions): Promise<Row[]> {
+  await cluster.client.request('activate', { prefix: 'active', count: 1_000 });
+  const loads = selected(actorsSuite.systems, options.systems).map((system) => ({
     system,
-    rounds: [] as Figure[][],
+    concurrency: SLOW_SINGLE_ACTORS.includes(system) ? 4 : 256,
   }));
-  const load = { warmupMs: options.warmupSeconds * 1_000, measureMs: options.seconds * 1_000 };
-  await client.request('activate', { prefix: 'active', count: 1_000 });
+  return await compare(cluster, { name: 'calls', request: 'load', loads }, options);
+}
+
+function measurePartitions(cluster: BenchCluster, name: string, options: BenchOptions): Promise<Row[]> {
+  const loads = selected(['flotilla', 'plain'], options.systems).map((system) => ({
+    system,
+    ...PARTITION_CASES[name],
+  }));
+  return compare(cluster, { name, request: 'echo', loads }, options);
+}
+
+interface Comparison {
+  /** The name of the case. */
+  readonly name: string;
+  /** The request that makes the client process run one of the `loads`. */
+  readonly request: string;
+  readonly loads: readonly { readonly system: string }[];
+}
+
+/** Measures each load once per round. */
+async function compare(
+  { client, worker }: BenchCluster,
+  { name, request, loads }: Comparison,
+  options: BenchOptions,
+): Promise<Row[]> {
+  const systems = loads.map((load) => ({ load, rounds: [] as Figure[][] }));
+  const times = { warmupMs: options.warmupSeconds * 1_000, measureMs: options.seconds * 1_000 };
   const measured = systems.map(({ rounds }) => rounds);
   for (let round = 1; needsRound(round, options, measured); round += 1) {
-    for (const { system, rounds } of systems) {
+    for (const { load, rounds } of rotated(systems, round)) {
       let before = Promise.resolve(0);
-      const concurrency = SLOW_SINGLE_ACTORS.includes(system) ? 4 : 256;
-      const result = await client.request<LoadResult>('load', { system, concurrency, ...load }, () => {
+      const result = await client.request<LoadResult>(request, { ...load, ...times }, () => {
         before = worker.request<number>('cpuUs');
       });
       rounds.push(figuresOf(result, (await worker.request<number>('cpuUs')) - (await before), 'calls/s'));
     }
   }
-  return systems.flatMap(({ system, rounds }) => medianRows({ suite: 'actors', case: 'calls', system }, rounds));
+  return systems.flatMap(({ load: { system }, rounds }) => medianRows({ suite: 'actors', case: name, system }, rounds));
 }
 
 /** The state is a small integer, which takes no memory. The keys are included. */

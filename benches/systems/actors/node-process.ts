@@ -1,11 +1,13 @@
 /** Entry point of each process of the `actors` suite. Its role depends on the first request. */
+import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { defineActor, implementActor, type KeyedInput } from '../../../src/actors/index.js';
 import { forEachConcurrently } from '../../../src/base/index.js';
 import { ClusterClient, Director, defineService, formatAddress, implement, unary, Worker } from '../../../src/index.js';
-import { grantToWorkers } from '../../../src/worker/index.js';
+import { definePartitioned, implementPartitioned } from '../../../src/partitions/index.js';
+import { grantToWorkers, requiredPermissions } from '../../../src/worker/index.js';
 import { cpuUs, serveRequests } from '../../harness/child.js';
 import { closedLoop, type LoadOptions } from '../../harness/load.js';
 import { benchTransport } from '../flotilla/transport.js';
@@ -67,6 +69,13 @@ const indexes = implementActor(Index, {
     },
   },
 });
+const ECHO = { echo: unary<Uint8Array, Uint8Array>() };
+const PlainEcho = defineService('plainEcho', ECHO);
+const PartitionedEcho = definePartitioned('partitionedEcho', ECHO, { count: 12 });
+const echoPartitions = implementPartitioned(PartitionedEcho, {
+  open: () => undefined,
+  handlers: { echo: (_state, bytes) => bytes },
+});
 let client: ClusterClient;
 
 serveRequests({
@@ -79,13 +88,15 @@ serveRequests({
       counters,
       lists,
       indexes,
+      echoPartitions,
+      implement(PlainEcho, { echo: (bytes) => bytes }),
       implement(Plain, { add: ({ input }) => input, bare: (amount) => amount }),
     ];
     await Worker.start({ id, listen: '127.0.0.1:0', join: [director], tls, transport: benchTransport(), services });
   },
   startClient: async ({ tls, director }: Member) => {
     client = await ClusterClient.connect({ directors: [director], tls, transport: benchTransport() });
-    await grantToWorkers(client.admin, [...counters.rights, ...lists.rights, ...indexes.rights]);
+    await grantToWorkers(client.admin, requiredPermissions([counters, lists, indexes, echoPartitions]));
   },
   load: ({ system, ...options }: LoadOptions & { system: string }, emit) => {
     const plain = client.service(Plain);
@@ -108,6 +119,17 @@ serveRequests({
       saving: () => actor().save(1),
     };
     return closedLoop(calls[system as keyof typeof calls], { ...options, onMeasuring: () => emit('measuring') });
+  },
+  echo: ({ system, sizeBytes, ...options }: LoadOptions & { system: string; sizeBytes: number }, emit) => {
+    const plain = client.service(PlainEcho);
+    const keys = Array.from({ length: ACTIVE }, (_, index) => `key-${index}`);
+    const bytes = randomBytes(sizeBytes);
+    let next = 0;
+    const call =
+      system === 'plain'
+        ? () => plain.echo(bytes)
+        : () => PartitionedEcho.at(client, { key: keys[next++ % ACTIVE] as string }).echo(bytes);
+    return closedLoop(call, { ...options, onMeasuring: () => emit('measuring') });
   },
   activate: async ({ prefix, count }: { prefix: string; count: number }) => {
     const keys = Array.from({ length: count }, (_, index) => `${prefix}-${index}`);
