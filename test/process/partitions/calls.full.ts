@@ -1,0 +1,4 @@
+import { describeCalls } from './call-tests.js';
+
+describeCalls('quic');
+describeCalls('tcp');

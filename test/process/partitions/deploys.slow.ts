@@ -1,0 +1,3 @@
+import { describeDeploys } from './deploy-tests.js';
+
+describeDeploys('quic');

@@ -1,0 +1,4 @@
+import { describeFaults } from './fault-tests.js';
+
+describeFaults('quic');
+describeFaults('tcp');
