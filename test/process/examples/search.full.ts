@@ -1,8 +1,10 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect } from 'chai';
 import { indexes, search } from '../../../examples/search/handlers.js';
 import { Index, Search } from '../../../examples/search/service.js';
 import { TextIndex } from '../../../examples/search/text-index.js';
-import { Cluster } from '../../../src/index.js';
+import { Cluster, silentLogger } from '../../../src/index.js';
 import { temporaryDirectory } from '../../support/certs.js';
 import { PATIENT_TIMEOUTS } from '../cli/timeouts.js';
 import { endPrograms, Program } from './program.js';
@@ -49,6 +51,19 @@ describe('the search example', () => {
     expect(new Set(progress.map(({ partition }) => partition)).size).to.equal(Index.count);
     expect(progress.reduce((sum, { documents }) => sum + documents, 0)).to.equal(41);
     expect([await totalOf('foreign'), await totalOf('common')]).to.deep.equal([1, 39]);
+  });
+
+  it('names a partition that cannot be opened, and answers from the others', async () => {
+    writeFileSync(join(process.env.SEARCH_FOLDER ?? '', '3'), 'not a folder');
+    const logger = silentLogger;
+    await using cluster = await Cluster.local({ ...PATIENT_TIMEOUTS, workers: 2, services: [indexes, search], logger });
+    const front = (await cluster.client()).service(Search);
+    await front.put({ id: 'raft', body: 'Raft elects a leader' });
+    // On a busy machine, other partitions or the whole answer may be late too.
+    const query = () => front.query({ text: 'leader', limit: 1 }, { timeoutMs: 2_000 }).catch(() => undefined);
+    let answer = await query();
+    while (answer === undefined || answer.missing.length > 1) answer = await query();
+    expect(answer).to.deep.include({ total: 1, missing: [{ partition: 3, code: 'DEADLINE_EXCEEDED' }] });
   });
 
   it('ignores a late write of a former owner', async () => {

@@ -52,7 +52,7 @@ export function describeCalls(protocol: Protocol): void {
 
     it('belong to the trace of the call that has caused them', () => expectOneTrace(deployment));
 
-    it('run exactly once if 300 are in flight while their partitions move', async () => {
+    it('run exactly once if hundreds are in flight while their partitions move', async () => {
       const { client } = deployment;
       const load = new Load(300, (caller) => Tally.at(client, { key: String(caller) }).increment(400));
       await load.during(async () => {
@@ -99,8 +99,8 @@ async function expectOneTrace(deployment: Deployment): Promise<void> {
 
   expect(nested()).to.have.length(Index.count);
   for (const call of nested()) {
-    expect(call).to.include({ name: 'index.query', kind: SpanKind.CLIENT, traceId });
-    for (const served of childrenOf(call.id)) expect(served).to.include({ name: 'index.query', kind: SpanKind.SERVER });
+    expect(call).to.include({ name: 'index/query', kind: SpanKind.CLIENT, traceId });
+    for (const served of childrenOf(call.id)) expect(served).to.include({ name: 'index/query', kind: SpanKind.SERVER });
   }
   expect(deployment.spans().filter(({ status }) => status === SpanStatusCode.ERROR)).to.deep.equal([]);
 }

@@ -1,5 +1,5 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
-import { Search } from '../../../examples/search/service.js';
 import { Deployment, type Protocol } from './deployment.js';
 import { Documents, Load } from './load.js';
 
@@ -26,23 +26,27 @@ export function describeFaults(protocol: Protocol): void {
       await deployment.balanced();
     });
 
-    it('names the missing partitions after a SIGKILL, and then has all acknowledged writes again', async () => {
-      const front = deployment.client.service(Search);
+    it('gives complete answers again after a SIGKILL, with all acknowledged writes', async () => {
       const documents = new Documents(deployment.client, 'kill');
-      const owners = await deployment.indexOwners();
-      const lost = [...owners.keys()].filter((partition) => owners[partition] === 'w1');
       const load = new Load(3, () => documents.put());
       await load.during(async () => {
         const killedAtMs = performance.now();
         await deployment.killWorker('w1');
-        const partial = front.query({ text: 'kill', limit: 1 }, { timeoutMs: 2_000, worker: 'w2' });
-        const complete = documents.query().then(() => performance.now() - killedAtMs);
-        const [{ missing }, elapsedMs] = await Promise.all([partial, complete]);
-        expect(missing.map(({ partition }) => partition)).to.include.members(lost);
-        console.log(`over ${protocol}, an answer was complete ${Math.round(elapsedMs)} ms after the SIGKILL`);
+        const timesMs = await answerTimes(() => documents.query());
+        const [first, last] = [Math.min(...timesMs), Math.max(...timesMs)].map((ms) => Math.round(ms - killedAtMs));
+        console.log(`${protocol}: first complete answer ${first} ms after the SIGKILL, last waiting query ${last} ms`);
       });
       expect(load.failures).to.deep.equal([]);
       await documents.expectAllFound();
     });
   });
+}
+
+/** Starts a query every 100 ms until one is answered, and returns when each was answered. All must succeed. */
+async function answerTimes(query: () => Promise<void>): Promise<number[]> {
+  const answers: Promise<number>[] = [];
+  do {
+    answers.push(query().then(() => performance.now()));
+  } while ((await Promise.race([...answers, sleep(100)])) === undefined);
+  return await Promise.all(answers);
 }
