@@ -5,10 +5,10 @@ export interface OpenFailure {
   readonly error: string;
   /** How often `open` has failed in a row. */
   readonly count: number;
-  /** Until then, the worker does not try the partition again. */
-  readonly retryAtMs: number;
-  /** Until then, it leaves the partition with another worker that has taken it. */
-  readonly returnAtMs: number;
+  /** Whether the worker may try the partition again if it has no owner. */
+  mayRetry: boolean;
+  /** Whether it may also take the partition from another worker. */
+  mayReturn: boolean;
 }
 
 /** The partitions that one worker could not open, and its backoff for each. */
@@ -27,12 +27,15 @@ export class OpenFailures {
     const { clock, random } = this.worker;
     const count = (this.byPartition.get(partition)?.count ?? 0) + 1;
     const retryMs = backoffMs(BACKOFF, count - 1, random.float());
-    const returnMs = retryMs + RETURN_FACTOR * durationMs;
     const error = describeThrown(thrown).slice(0, ERROR_CHARS_MAX);
-    const nowMs = clock.nowMs();
-    this.byPartition.set(partition, { error, count, retryAtMs: nowMs + retryMs, returnAtMs: nowMs + returnMs });
-    // A timer may fire a fraction of a millisecond early.
-    for (const delayMs of [retryMs, returnMs]) clock.setTimer(delayMs + 1, this.onBackoffEnd, { unref: true });
+    const failure: OpenFailure = { error, count, mayRetry: false, mayReturn: false };
+    this.byPartition.set(partition, failure);
+    const allow = (what: 'mayRetry' | 'mayReturn') => (): void => {
+      failure[what] = true;
+      this.onBackoffEnd();
+    };
+    clock.setTimer(retryMs, allow('mayRetry'), { unref: true });
+    clock.setTimer(retryMs + RETURN_FACTOR * durationMs, allow('mayReturn'), { unref: true });
   }
 
   forget(partition: number): void {

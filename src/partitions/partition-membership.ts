@@ -94,11 +94,10 @@ export class PartitionMembership extends Membership<Partition, PartitionFields> 
 
   private wantedNotes(): Map<string, PartitionFields> {
     const { id: lease } = this.lease;
-    const nowMs = this.worker.clock.nowMs();
     const wanted = new Map<string, PartitionFields>();
-    for (const [number, { error, retryAtMs, returnAtMs }] of this.home.failures.byPartition) {
+    for (const [number, { error, mayRetry, mayReturn }] of this.home.failures.byPartition) {
       const isTaken = (this.owners.claims.get(number)?.lease ?? lease) !== lease;
-      if (nowMs < (isTaken ? returnAtMs : retryAtMs)) wanted.set(stateName(number, lease), { state: 'failed', error });
+      if (!(isTaken ? mayReturn : mayRetry)) wanted.set(stateName(number, lease), { state: 'failed', error });
     }
     for (const { number, opened, calls } of this.partitions) {
       if (opened !== undefined) wanted.set(stateName(number, lease), { state: calls.isBusy ? 'busy' : 'open' });

@@ -87,6 +87,17 @@ describe('partitions under faults', () => {
     });
   }
 
+  it('are tried again after a backoff whose timer has fired early', async () => {
+    const sim = await PartitionCluster.start('early timer', 1);
+    const worker = sim.roomWorker('w1', { onOpen: () => sim.events.length === 1 && Promise.reject(new Error('no')) });
+    await sim.until(() => sim.events.length === 1);
+    await sim.pass(1);
+    // The pending timers keep their time.
+    sim.process(worker).setClockRate(0.98);
+    await sim.pass(5_000);
+    expect(sim.counts()).to.deep.equal({ w1: 1 });
+  });
+
   it('close the result of an open that has come too late', async () => {
     const sim = await PartitionCluster.start('late', 1);
     sim.roomWorker('w1', { onOpen: () => (sim.events.length === 1 ? sim.sleep(3_000) : 0), hookTimeoutMs: 1_000 });
