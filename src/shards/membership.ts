@@ -224,13 +224,15 @@ export abstract class Membership<Shard extends OwnedShard = OwnedShard, Fields e
   }
 
   private writeNotes(): Transaction | undefined {
-    const operations = this.pendingNotes()
+    const notes = this.pendingNotes()
       .slice(0, BATCH_MAX)
-      .map(({ name, fields }) => {
-        const key = `${this.owners.prefix}${name}`;
-        return fields === undefined ? { delete: key } : this.put(key, fields);
-      });
-    return operations.length === 0 ? undefined : { do: operations };
+      .map(({ name, fields }) => ({ key: `${this.owners.prefix}${name}`, fields }));
+    if (notes.length === 0) return undefined;
+    return {
+      // A transaction that succeeds without a change has a revision that the watch never delivers.
+      if: notes.flatMap(({ key, fields }) => (fields === undefined ? { key, exists: true } : [])),
+      do: notes.map(({ key, fields }) => (fields === undefined ? { delete: key } : this.put(key, fields))),
+    };
   }
 
   private release(): Transaction | undefined {

@@ -1,6 +1,8 @@
 import { expect } from 'chai';
+import { Metadata } from '../../../src/metadata/index.js';
 import { readiness } from '../../../src/worker/index.js';
 import { errorOf } from '../../unit/client/fake-cluster.js';
+import { replace } from '../mutation.js';
 import { PartitionCluster, steadily } from './partition-cluster.js';
 
 const never = () => new Promise(() => undefined);
@@ -95,6 +97,27 @@ describe('partitions under faults', () => {
     // The pending timers keep their time.
     sim.process(worker).setClockRate(0.98);
     await sim.pass(5_000);
+    expect(sim.counts()).to.deep.equal({ w1: 1 });
+  });
+
+  it('are tried again although an attempt with an unknown outcome has already deleted the note of the failure', async () => {
+    const sim = await PartitionCluster.start('deleted note', 1);
+    const { txn } = Metadata.prototype;
+    const restore = replace(
+      Metadata.prototype,
+      'txn',
+      async function (this: Metadata, transaction: Parameters<typeof txn>[0]) {
+        if (
+          transaction.do?.some((operation) => 'delete' in operation && String(operation.delete).includes('/states/'))
+        ) {
+          await txn.call(this, transaction);
+          await sim.operator.metadata.put('unrelated', 'write');
+        }
+        return await txn.call(this, transaction);
+      },
+    );
+    sim.roomWorker('w1', { onOpen: () => sim.events.length === 1 && Promise.reject(new Error('no')) });
+    await sim.pass(5_000).finally(restore);
     expect(sim.counts()).to.deep.equal({ w1: 1 });
   });
 
