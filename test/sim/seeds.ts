@@ -53,6 +53,17 @@ export async function runSeeds({ program, args = [], first, count, onResult, goe
   return failed;
 }
 
+/** The main function of a {@link SeedsOptions.program}. */
+export function answerSeeds(simulate: (seed: number) => Promise<SeedResult['counts']>): void {
+  process.on('message', (seed: number) => {
+    const answer = (result: Omit<SeedResult, 'seed'>): void => void process.send?.({ seed, ...result });
+    simulate(seed).then(
+      (counts) => answer({ counts, error: undefined }),
+      (error: unknown) => answer({ counts: undefined, error: error instanceof Error ? error.stack : String(error) }),
+    );
+  });
+}
+
 /** Resolves when the process has ended, after `SEEDS_PER_PROCESS` seeds or when there are no more. */
 function runProcess(
   child: ChildProcess,

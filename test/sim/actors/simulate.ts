@@ -3,6 +3,7 @@ import { ABSENCE_MS_MAX } from '../../../src/client/calls/lost-workers.js';
 import type { ClusterClient } from '../../../src/client/index.js';
 import type { Worker } from '../../../src/worker/index.js';
 import { usePlainSignals } from '../whole/plain-signals.js';
+import { Faults } from './faults.js';
 import { checkHistory, type JournalOperation } from './history.js';
 import { Database, Journal, journals, LEASE_MS, NextJournal, type Tail } from './journal.js';
 import { SuspendableCluster } from './suspendable-cluster.js';
@@ -31,12 +32,10 @@ class Run {
   private readonly random: Prng;
   private readonly kind: (typeof KINDS)[number];
   private readonly database: Database | undefined;
-  private readonly workers = new Set<Worker>();
+  private readonly faults: Faults;
   private readonly clients: ClusterClient[] = [];
   private readonly histories = new Map(KEYS.map((key) => [key, [] as JournalOperation[]]));
-  /** The nodes that have a fault now. */
-  private readonly ill = new Set<object>();
-  private readonly counts = { acknowledged: 0, unknown: 0, rejected: 0, reads: 0, followed: 0, faults: 0 };
+  private readonly counts = { acknowledged: 0, unknown: 0, rejected: 0, reads: 0, followed: 0 };
   private lastId = 0;
   /** Whether callers use the method that new workers add. */
   private isUpgraded = false;
@@ -48,6 +47,13 @@ class Run {
     this.random = new Prng(`use of actors ${seed}`);
     this.kind = KINDS[seed % KINDS.length] as Run['kind'];
     this.database = seed % 2 === 0 ? new Database(this.cluster.clock, this.random) : undefined;
+    this.faults = new Faults(this.cluster, this.random, {
+      kind: this.kind,
+      leaseMs: LEASE_MS,
+      drainTimeoutMs: 5_000,
+      clients: () => this.clients.slice(1),
+      addWorker: (id) => this.addWorker(id),
+    });
   }
 
   async run(): Promise<Readonly<Record<string, number>>> {
@@ -56,12 +62,12 @@ class Run {
     for (const id of ['w1', 'w2', 'w3']) this.addWorker(id, 1);
     clients.push(cluster.client('c1'), cluster.client('c2'), cluster.client('c3'));
     await cluster.pass(1_000);
-    for (const node of cluster.nodes) this.drift(node);
+    for (const node of cluster.nodes) this.faults.drift(node);
     if (database !== undefined) database.isFaulty = this.kind !== 'deploys';
     const followed: number[] = [];
     const following = this.follow(followed);
     const users = [...clients, ...clients].map((client, index) => this.use(client, index));
-    const faults = this.causeFaults().finally(() => {
+    const faults = this.faults.cause().finally(() => {
       this.isOver = true;
       if (database !== undefined) database.isFaulty = false;
     });
@@ -77,7 +83,7 @@ class Run {
       if (followed.join() !== final.join())
         throw new Error(`a stream of ${key} has ${followed}, but the state is ${final}`);
     }
-    return { ...this.counts, followed: followed.length, fenced: database?.rejected ?? 0 };
+    return { ...this.counts, followed: followed.length, faults: this.faults.count, fenced: database?.rejected ?? 0 };
   }
 
   private addWorker(id: string, version = 2): void {
@@ -89,19 +95,14 @@ class Run {
       undefined,
       director,
     );
-    this.drift(worker);
-    this.workers.add(worker);
+    this.faults.add(worker);
     if (version === 1 || this.hasCanary) return;
     this.hasCanary = true;
     // Without any new worker, calls that need one are right to fail.
-    if (this.kind === 'deploys') this.ill.add(worker);
+    if (this.kind === 'deploys') this.faults.ill.add(worker);
     this.cluster.clock.setTimer(500, () => {
       this.isUpgraded = true;
     });
-  }
-
-  private drift(node: object): void {
-    this.cluster.process(node).setClockRate(0.98 + 0.04 * this.random.float());
   }
 
   private async use(client: ClusterClient, index: number): Promise<void> {
@@ -161,76 +162,7 @@ class Run {
       await this.cluster.sleep(100);
     }
   }
-
-  private async causeFaults(): Promise<void> {
-    const { cluster, random } = this;
-    const faults: Promise<void>[] = [];
-    for (let count = 0; count < FAULTS; count += 1) {
-      await cluster.sleep(random.int(2_500));
-      const isAtDirector = this.kind !== 'deploys' && random.chance(0.2);
-      const nodes = [...(isAtDirector ? cluster.nodes : this.workers)].filter((each) => !this.ill.has(each));
-      const node = nodes[random.int(Math.max(1, nodes.length))];
-      if (node === undefined) continue;
-      this.ill.add(node);
-      this.counts.faults += 1;
-      const replaces = !isAtDirector && (this.kind === 'deploys' || random.chance(0.35));
-      const fault = replaces ? this.replace(node as Worker, count) : this.disturb(node, isAtDirector);
-      faults.push(fault.finally(() => this.ill.delete(node)));
-    }
-    await Promise.all(faults);
-  }
-
-  private async replace(worker: Worker, count: number): Promise<void> {
-    const { cluster, random } = this;
-    const startsFirst = random.chance(0.5);
-    if (startsFirst) this.addWorker(`new${count}`);
-    await cluster.sleep(random.int(200));
-    if (this.kind === 'deploys' || random.chance(0.3)) {
-      const isInTime = await worker.drain({ timeoutMs: 5_000 });
-      if (!isInTime && this.kind === 'deploys') throw new Error(`${worker.id} has not drained in time`);
-    }
-    cluster.crash(worker);
-    this.workers.delete(worker);
-    if (!startsFirst) this.addWorker(worker.id);
-  }
-
-  private async disturb(node: object, isDirector: boolean): Promise<void> {
-    const { cluster, random } = this;
-    const restoreDate = this.kind === 'clocks' && !isDirector ? this.stopClocks(node) : undefined;
-    let end = (): void => cluster.resume(node);
-    const isSuspended = this.kind === 'faults' && this.counts.faults % 3 === 0;
-    if (isSuspended) end = await this.suspend(node);
-    else if (random.chance(0.4)) cluster.pause(node);
-    else {
-      const others = random.chance(0.6) ? cluster.nodes : [...cluster.nodes, ...this.workers, ...this.clients.slice(1)];
-      end = cluster.isolate(node, others);
-    }
-    await cluster.sleep(random.int(3 * LEASE_MS));
-    end();
-    restoreDate?.();
-    this.drift(node);
-  }
-
-  /** Returns a function that sets the wall clock right again. While it runs, it reveals a slow monotonic clock. */
-  private stopClocks(node: object): () => void {
-    const process = this.cluster.process(node);
-    const wallMs = process.wallMs();
-    process.setClockRate(0.01);
-    process.wallMs = () => wallMs;
-    return () => Reflect.deleteProperty(process, 'wallMs');
-  }
-
-  /** Resolves when the node has woken up. It reaches no director until the returned function is called. */
-  private async suspend(node: object): Promise<() => void> {
-    const { cluster, random } = this;
-    const reconnect = cluster.isolate(node, cluster.nodes);
-    cluster.suspend(node);
-    await cluster.sleep(random.int(3 * LEASE_MS));
-    cluster.resume(node);
-    return reconnect;
-  }
 }
 
 const KINDS = ['deploys', 'faults', 'faults', 'faults', 'clocks'] as const;
 const KEYS = ['a', 'b', 'c', 'd', 'e'];
-const FAULTS = 8;
