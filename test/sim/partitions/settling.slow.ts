@@ -1,0 +1,3 @@
+import { describeSettling } from './settling.js';
+
+describeSettling(100, 5);
