@@ -144,7 +144,7 @@ step_mutants() {
 step_seeds() {
   local kind properties
   take_seed
-  for kind in groups:150 clusters:30 disasters:10 actors:15 families:15 tenants:20 programs:15; do
+  for kind in groups:150 clusters:30 disasters:10 actors:15 partitions:15 families:15 tenants:20 programs:15; do
     check node dist/test/sim/main.js "${kind%:*}" --seeds "${kind#*:}" --first "$seed"
   done
   # With tighter quotas, some clusters need slightly too long; see book/src/internals/testing.md.

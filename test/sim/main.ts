@@ -1,7 +1,7 @@
 /**
- * `npm run sim -- [groups|clusters|disasters|actors|families|tenants|programs|outages|recovery] [--seeds N] [--first SEED]`
- * simulates Raft groups, whole clusters, restores and other disasters, actors, families of jobs, tenants in an overload or generated
- * programs, one per seed, and stops at the first that violates a guarantee. Without a kind it simulates all seven.
+ * `npm run sim -- [groups|clusters|disasters|actors|partitions|families|tenants|programs|outages|recovery] [--seeds N] [--first SEED]`
+ * simulates Raft groups, whole clusters, restores and other disasters, actors, partitions, families of jobs, tenants in an overload or
+ * generated programs, one per seed, and stops at the first that violates a guarantee. Without a kind it simulates all eight.
  *
  * The same seed always gives the same run. `clusters`, `disasters` and `programs` have more options: `--log` prints
  * what the nodes log, and `--all` continues after failures, which it prints. `clusters --faults 0,3` injects only these
@@ -28,6 +28,7 @@ const KINDS = [
   'clusters',
   'disasters',
   'actors',
+  'partitions',
   'families',
   'tenants',
   'programs',
@@ -55,7 +56,7 @@ async function main(): Promise<number> {
   const [kind = 'both'] = positionals;
   if (!KINDS.includes(kind))
     throw new Error(
-      `${JSON.stringify(kind)} cannot be simulated; choose groups, clusters, disasters, actors, families, tenants, programs, outages or recovery`,
+      `${JSON.stringify(kind)} cannot be simulated; choose groups, clusters, disasters, actors, partitions, families, tenants, programs, outages or recovery`,
     );
   const first = wholeNumber('--first', values.first);
   const faults = values.faults
@@ -85,7 +86,7 @@ async function main(): Promise<number> {
     const code = await runDisasters({ seeds, first, log, all, episodes });
     if (code !== 0 || kind === 'disasters') return code;
   }
-  for (const each of ['actors', 'families', 'tenants'] as const) {
+  for (const each of ['actors', 'partitions', 'families', 'tenants'] as const) {
     if (kind !== each && kind !== 'both') continue;
     const code = await simulateSeeds(each, wholeNumber('--seeds', values.seeds ?? CLUSTERS_DEFAULT), first);
     if (code !== 0 || kind === each) return code;

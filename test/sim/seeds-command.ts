@@ -4,7 +4,7 @@ import { runSeeds, type SeedResult } from './seeds.js';
 
 /** `npm run sim -- KIND`, which runs the `batch.ts` of that folder. Returns the exit code. */
 export async function simulateSeeds(
-  kind: 'actors' | 'families' | 'tenants',
+  kind: 'actors' | 'partitions' | 'families' | 'tenants',
   count: number,
   first: number,
 ): Promise<number> {
