@@ -20,9 +20,12 @@ export interface OwnedPartition {
 
 /** The handlers of an ordinary service, with what `open` has returned as their first parameter. */
 export type PartitionHandlers<M extends Methods, State> = {
-  readonly [Name in keyof M]: Handler<M[Name]> extends (input: infer Input, context: CallContext) => infer Output
-    ? (state: State, input: Input, context: CallContext) => Output
-    : never;
+  // Within a conditional type, TypeScript would fix `State` before it has looked at an `open` with a parameter.
+  readonly [Name in keyof M]: (
+    state: State,
+    input: Parameters<Handler<M[Name]>>[0],
+    context: CallContext,
+  ) => ReturnType<Handler<M[Name]>>;
 };
 
 export interface PartitionOptions<M extends Methods, State> {
