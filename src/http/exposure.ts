@@ -122,6 +122,8 @@ export class Exposure {
     }
     for (const method of Object.keys(service.methods)) {
       const ref = methodRef(service, method);
+      if (ref.definition.partitioning !== undefined)
+        throw invalid(`has ${service.name}, but HTTP calls cannot name a partition; expose a service that calls it`);
       this.methods.set(checkPublic(ref.name), ref);
     }
   }

@@ -18,6 +18,7 @@ import { checkWorkerTags } from '../registry/index.js';
 import { earlierNamesOf, type Implementation, methodRef, type ServerInterceptor } from '../rpc/index.js';
 import { systemMemoryBytes } from '../system/index.js';
 import type { SessionStore, TlsOptions } from '../transport/index.js';
+import { isAttached } from './attachment.js';
 
 /** Options of a worker. They include groups of `Options`, for example `{ rpc: { concurrentCallsMax: 100 } }`. */
 export interface WorkerOptions extends WorkerGroups {
@@ -94,6 +95,10 @@ export interface CheckedWorkerOptions {
 export function checkOptions(given: WorkerOptions): CheckedWorkerOptions {
   checkOptionTypes(given, ['join', 'tls', 'services']);
   checkServices(given.services);
+  for (const { service } of given.services.filter((each) => !isAttached(each))) {
+    if (Object.values(service.methods).every(({ partitioning }) => partitioning === undefined)) continue;
+    throw new FlotillaError('SERVICE_INVALID', `${service.name} has partitions, so it needs implementPartitioned`);
+  }
   const refs = given.services.flatMap(({ service }) =>
     Object.keys(service.methods).map((name) => methodRef(service, name)),
   );
