@@ -196,3 +196,26 @@ tests:
             exp_annotations: { summary: "50% of the calls of flotilla.jobs.wait fail" }
           - exp_labels: { severity: warning, method: text.count }
             exp_annotations: { summary: "100% of the calls of text.count fail" }
+  - interval: 1m
+    input_series:
+      - { series: 'flotilla_partitions_open{partitioned_service="healthy"}', values: "4x10" }
+      - { series: 'flotilla_partitions_unavailable{partitioned_service="healthy"}', values: "0x10" }
+      - { series: 'flotilla_partition_opens_total{partitioned_service="healthy",outcome="succeeded"}', values: "4x10" }
+      - { series: 'flotilla_partitions_open{partitioned_service="moving"}', values: "3x10" }
+      - { series: 'flotilla_partitions_unavailable{partitioned_service="moving"}', values: "1x10" }
+      - { series: 'flotilla_partition_opens_total{partitioned_service="moving",outcome="succeeded"}', values: "4+1x10" }
+      - { series: 'flotilla_partitions_open{partitioned_service="failing"}', values: "3x10" }
+      - { series: 'flotilla_partitions_unavailable{partitioned_service="failing"}', values: "1x10" }
+      - { series: 'flotilla_partition_opens_total{partitioned_service="failing",outcome="succeeded"}', values: "3x10" }
+      - { series: 'flotilla_partitions_open{partitioned_service="stopped"}', values: "4x3 stale" }
+      - { series: 'flotilla_partitions_unavailable{partitioned_service="stopped"}', values: "0x3 stale" }
+      - { series: 'flotilla_partition_opens_total{partitioned_service="stopped",outcome="succeeded"}', values: "4x3 stale" }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: FlotillaPartitionsUnavailable }
+      - eval_time: 10m
+        alertname: FlotillaPartitionsUnavailable
+        exp_alerts:
+          - exp_labels: { severity: critical, partitioned_service: failing }
+            exp_annotations: { summary: "partitions of failing are open on no worker" }
+          - exp_labels: { severity: critical, partitioned_service: stopped }
+            exp_annotations: { summary: "partitions of stopped are open on no worker" }

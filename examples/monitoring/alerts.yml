@@ -116,6 +116,16 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations: { summary: "jobs have used {{ $value | humanizePercentage }} of their quota" }
+      # During a deploy, some partitions are always moving, but their opens succeed. Workers without a lease omit the gauge.
+      - alert: FlotillaPartitionsUnavailable
+        expr: >
+          min by (partitioned_service) (flotilla_partitions_unavailable) > 0
+          unless on (partitioned_service) increase(flotilla_partition_opens_total{outcome="succeeded"}[2m]) > 0
+          or group by (partitioned_service) (last_over_time(flotilla_partitions_open[1h]))
+          unless on (partitioned_service) flotilla_partitions_unavailable
+        for: 2m
+        labels: { severity: critical }
+        annotations: { summary: "partitions of {{ $labels.partitioned_service }} are open on no worker" }
       - alert: FlotillaEventLoopDelay
         expr: flotilla_event_loop_delay_seconds{percentile="99"} > 0.2
         for: 5m

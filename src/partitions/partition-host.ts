@@ -1,6 +1,7 @@
 import { RpcError, type Timer, waitAtMost } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
 import type { MetadataLease } from '../metadata/index.js';
+import type { Metric } from '../observability/index.js';
 import {
   asRejection,
   type CallContext,
@@ -18,11 +19,13 @@ import { OpenFailures } from './open-failures.js';
 import type { Partition } from './partition.js';
 import { type MembershipHome, PartitionMembership } from './partition-membership.js';
 import type { PartitionCall } from './running-calls.js';
+import { isOpen, statesOf } from './states.js';
 import { countMismatch } from './stored-count.js';
 
 /** One partitioned service on one worker. It admits calls to their partitions, and times the steps of a drain. */
 export class PartitionHost extends ShardAttachment<PartitionMembership, PartitionSettings> implements MembershipHome {
   readonly failures: OpenFailures;
+  readonly opens = { succeeded: 0, failed: 0 };
   readonly endings = new Map<number, Promise<void>>();
   /** The partitions by their header, for callers with this worker's count. */
   private readonly numbers = new Map<string | undefined, number>();
@@ -55,6 +58,21 @@ export class PartitionHost extends ShardAttachment<PartitionMembership, Partitio
     const error = countMismatch(this.settings, clusterCount);
     this.settled.reject(error);
     throw error;
+  }
+
+  metrics(): Metric[] {
+    // Kubernetes adds its own label `service`.
+    const labels = { partitioned_service: this.settings.name };
+    // Without a lease, the worker's copy of the keys may be outdated.
+    const known = this.membership?.lease.isHeld === true ? this.membership : undefined;
+    const open = [{ labels, value: known?.partitions.filter(({ opened, isHeld }) => opened && isHeld).length ?? 0 }];
+    const closed = known ? [{ labels, value: statesOf(known.owners).filter((each) => !isOpen(each)).length }] : [];
+    const opens = Object.entries(this.opens).map(([outcome, value]) => ({ labels: { ...labels, outcome }, value }));
+    return [
+      { name: 'partitions_open', type: 'gauge', help: 'Partitions that this worker has open.', samples: open },
+      { name: 'partitions_unavailable', type: 'gauge', help: 'Partitions that are open nowhere.', samples: closed },
+      { name: 'partition_opens_total', type: 'counter', help: 'Calls of open that have ended.', samples: opens },
+    ];
   }
 
   /** The partitions move a few at a time for half of the timeout. Its end is reserved for `close`. */

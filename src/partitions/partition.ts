@@ -11,6 +11,7 @@ export interface PartitionHome {
   readonly worker: WorkerHost;
   readonly settings: PartitionSettings;
   readonly failures: OpenFailures;
+  readonly opens: { succeeded: number; failed: number };
   /** Resolves when the worker's latest ownership of a partition has ended, by number. */
   readonly endings: Map<number, Promise<void>>;
 }
@@ -103,12 +104,13 @@ export class Partition implements OwnedShard, CallsOwner {
   }
 
   private async open(): Promise<{ readonly state: unknown } | undefined> {
-    const { worker, settings, failures } = this.home;
+    const { worker, settings, failures, opens } = this.home;
     const startMs = worker.clock.nowMs();
     const opening = Promise.try(settings.open, this.view);
     try {
       await this.withinTimeout('open', opening);
       failures.forget(this.number);
+      opens.succeeded += 1;
       return { state: await opening };
     } catch (error) {
       // After a timeout, it may still succeed.
@@ -116,6 +118,7 @@ export class Partition implements OwnedShard, CallsOwner {
       // An `open` that this worker has aborted has not failed.
       if (this.ownership.signal.aborted) return undefined;
       this.log(error, 'a partition could not be opened');
+      opens.failed += 1;
       failures.record(this.number, error, worker.clock.nowMs() - startMs);
       return undefined;
     }

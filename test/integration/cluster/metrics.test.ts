@@ -6,6 +6,7 @@ import { schedule } from '../../../src/schedule/index.js';
 import { temporaryDirectory } from '../../support/certs.js';
 import { promtool } from '../../support/promtool.js';
 import { readProjectFile } from '../../unit/project/project-root.js';
+import { shelves } from '../partitions/shelves.js';
 import { until } from './support.js';
 
 const Text = defineService('text', {
@@ -40,6 +41,7 @@ describe('the metrics of a cluster', () => {
     const services = [
       implement(Text, { count, discard: () => undefined }),
       schedule('report', { cron: '0 0 1 1 *', timeZone: 'UTC' }, () => undefined),
+      shelves,
     ];
     await using cluster = await Cluster.local({ directors: 1, workers: 1, services, backup });
     const [director] = cluster.directors;
@@ -71,8 +73,9 @@ describe('the metrics of a cluster', () => {
     );
 
     await until(() => director.status().backups?.last !== undefined);
-    // Event-loop delay is sampled over an interval.
     const measured = async () => await formatMetrics(director, worker, client);
+    await until(async () => (await measured()).includes('flotilla_partitions_unavailable'));
+    // Event-loop delay is sampled over an interval.
     await until(async () => (await measured()).includes('flotilla_event_loop_delay_seconds'));
     const all = await measured();
     const metrics = new Set([...all.matchAll(/^# TYPE (\S+)/gm)].map((match) => match[1]));
@@ -95,6 +98,7 @@ describe('the metrics of a cluster', () => {
     const services = [
       implement(Text, { count: (text) => text.length, discard: () => undefined }),
       schedule('report', { cron: '0 0 1 1 *', timeZone: 'UTC' }, () => undefined),
+      shelves,
     ];
     await using cluster = await Cluster.local({ directors: 1, workers: 1, services });
     const client = await cluster.client();

@@ -13,6 +13,7 @@ import {
   unary,
 } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
+import { definePartitioned, implementPartitioned } from '../../../src/partitions/index.js';
 import { schedule } from '../../../src/schedule/index.js';
 import { grantToWorkers, requiredPermissions } from '../../../src/worker/index.js';
 import { loadJobRunner } from '../../../src/worker/jobs.js';
@@ -80,6 +81,7 @@ const Shop = defineService('shop', {
 });
 
 const Counter = defineActor('counter', { add: unary<number, void>(), follow: serverStream<null, number>() });
+const Rooms = definePartitioned('rooms', { enter: unary<null, void>() }, { count: 4 });
 
 function services(sleep: Sleep) {
   return [
@@ -104,6 +106,7 @@ function services(sleep: Sleep) {
         },
       },
     }),
+    implementPartitioned(Rooms, { open: () => sleep(500), handlers: { enter: () => undefined } }),
     schedule('report', { every: '30s' }, () => sleep(5_000)),
     readiness('gpu'),
   ];
@@ -123,6 +126,7 @@ function callUses(client: ClusterClient, sleep: Sleep) {
     abandonedStream: () => consume(shop.follow(100), 2),
     clientStream: () => shop.upload(slowly(3, sleep)),
     bidiStream: () => consume(shop.chat(slowly(3, sleep))),
+    partitionCalls: () => Rooms.all(client).enter(null),
     actorCall: () => counter.add(1),
     actorStream: () => consume(counter.follow(null), 3),
     longJob: async () => (await durable.render(1)).result(),
