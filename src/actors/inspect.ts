@@ -46,19 +46,17 @@ export async function listActorTypes(metadata: Metadata): Promise<ActorTypeStatu
 
 /** Like {@link listActorTypes} for one type, with the permission for its keys only. An unknown type has no owners. */
 export async function inspectActorType(metadata: Metadata, name: string): Promise<ActorTypeStatus> {
-  const { members, claims } = await readOwners(metadata, name);
-  const byLease = new Map([...claims.values(), ...members.values()].map((record) => [record.lease, record]));
-  const owners = [...byLease.values()].map(({ worker, lease, version = 1 }) => ({
-    worker,
-    shards: [...claims.values()].filter((claim) => claim.lease === lease).length,
-    version,
-    isDraining: !members.has(lease),
-  }));
+  const owners = await readOwners(metadata, name);
   return {
     name,
     storedActors: await metadata.count({ prefix: `${ACTORS_PREFIX}${name}/state/` }),
-    unownedShards: SHARDS - claims.size,
-    owners: owners.sort((a, b) => (a.worker < b.worker ? -1 : 1)),
+    unownedShards: SHARDS - owners.claims.size,
+    owners: owners.holders().map(({ worker, shards, version = 1, isMember }) => ({
+      worker,
+      shards: shards.length,
+      version,
+      isDraining: !isMember,
+    })),
   };
 }
 

@@ -8,7 +8,6 @@ import {
   directorFor,
   GRACE_MS,
   noDirectorAnswered,
-  sampleOfNodes,
 } from '../admin/index.js';
 import { ensureNodeCertificate } from '../certs/index.js';
 import { ClusterClient, type ClusterClientOptions, connectDirectors } from '../client/index.js';
@@ -132,18 +131,6 @@ function canRead(file: string): boolean {
   }
 }
 
-/**
- * Collects the status of all directors and the activity of the `queried` nodes, which in a large cluster are a sample
- * unless `all` is set. The node lists are empty if that query fails. `wallMs` is the time of the directors' answers.
- */
-export async function surveyCluster(directors: DirectorClient, timeoutMs: number, { all = false } = {}) {
-  const survey = await askDirectors(directors, GRACE_MS.all, timeoutMs);
-  const wallMs = Date.now();
-  const members = await directors.members({ timeoutMs }, survey.answering[0]?.address).catch(() => []);
-  const queried = all ? members : sampleOfNodes(members);
-  return { survey, wallMs, members, queried, reports: await directors.reports(queried, { timeoutMs: REPORTS_MS }) };
-}
-
 /** For commands that take the first answer. @throws RpcError `CLUSTER_MISMATCH`, and as `askDirectors` */
 export async function checkOneCluster(directors: DirectorClient, flags: ConnectFlags): Promise<void> {
   if (flags.connect.length === 1) return;
@@ -165,7 +152,6 @@ export async function withAdmin<T>(
 /** The options of an administrative request whose command has no flag for a timeout. */
 export const ADMIN_TIMEOUT = { timeoutMs: 10_000 };
 const DAY_MS = 86_400_000;
-const REPORTS_MS = 2_000;
 /** The largest valid `transport.handshakeTimeoutMs`. */
 const HANDSHAKE_MS_MAX = 60_000;
 /** This is also how late a director that starts meanwhile may be noticed. */

@@ -172,7 +172,7 @@ export interface KeysPage {
   readonly more: boolean;
 }
 
-/** What the key-value store says about jobs, actors and schedules. */
+/** What the key-value store says about jobs, actors, partitions and schedules. */
 export interface StoredWork {
   readonly jobs: readonly {
     readonly method: string;
@@ -190,6 +190,14 @@ export interface StoredWork {
     readonly storedActors: number;
     readonly unownedShards: number;
     readonly owners: readonly { readonly version: number }[];
+  }[];
+  readonly partitions: readonly {
+    readonly name: string;
+    readonly count: number;
+    readonly owners: readonly { readonly worker: string; readonly partitions: readonly number[] }[];
+    readonly opening: readonly number[];
+    readonly unowned: readonly number[];
+    readonly problems: Verdict['problems'];
   }[];
   readonly schedules: readonly {
     readonly name: string;

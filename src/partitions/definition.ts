@@ -135,4 +135,4 @@ function invalid(message: string): FlotillaError {
 }
 
 /** Every worker holds all claims, and looks at each of them whenever one changes. */
-const COUNT_MAX = 4_096;
+export const COUNT_MAX = 4_096;

@@ -9,3 +9,4 @@ export {
   type PartitionTarget,
 } from './definition.js';
 export { implementPartitioned } from './implement-partitioned.js';
+export { listPartitionedServices, type PartitionsStatus } from './inspect.js';

@@ -46,4 +46,4 @@ export class OpenFailures {
 const BACKOFF = { baseMs: 1_000, maxMs: 30_000 };
 /** A worker whose `open` always hangs then makes working partitions unavailable for at most 10 % of the time. */
 const RETURN_FACTOR = 10;
-const ERROR_CHARS_MAX = 200;
+export const ERROR_CHARS_MAX = 200;

@@ -41,6 +41,6 @@ export function countMismatch({ name, count }: PartitionSettings, clusterCount: 
   );
 }
 
-function countKey(name: string): string {
+export function countKey(name: string): string {
   return `${PARTITIONS_PREFIX}${name}/count`;
 }

@@ -6,10 +6,10 @@ import type { Metadata } from '../metadata/index.js';
  *
  * @throws RpcError as `Metadata.range`
  */
-export async function* listServices(metadata: Metadata, prefix: string): AsyncGenerator<string, void, undefined> {
+export async function* listServices(metadata: Metadata, prefix: string, signal?: AbortSignal): AsyncGenerator<string> {
   const endOf = (folder: string): string => `${folder.slice(0, -1)}0`;
   for (let from = prefix; ;) {
-    const { items } = await metadata.range({ from, to: endOf(prefix) }, { limit: 1, keysOnly: true });
+    const { items } = await metadata.range({ from, to: endOf(prefix) }, { limit: 1, keysOnly: true, signal });
     if (items[0] === undefined) return;
     const [name = '', rest] = items[0].key.slice(prefix.length).split('/');
     if (rest !== undefined) yield name;

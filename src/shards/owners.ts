@@ -67,6 +67,16 @@ export class Owners<Fields = unknown> {
     return this.members.get(this.claims.get(shard)?.lease ?? 0);
   }
 
+  /** The workers that are members or have claims, by id, each with its shards in ascending order. */
+  holders(): (OwnerRecord & Fields & { readonly shards: number[]; readonly isMember: boolean })[] {
+    const records = new Map([...this.claims.values(), ...this.members.values()].map((each) => [each.lease, each]));
+    const ascending = [...this.claims.keys()].sort((a, b) => a - b);
+    const shards = Map.groupBy(ascending, (shard) => this.claims.get(shard)?.lease);
+    return [...records]
+      .map(([lease, record]) => ({ ...record, shards: shards.get(lease) ?? [], isMember: this.members.has(lease) }))
+      .sort((a, b) => (a.worker < b.worker ? -1 : 1));
+  }
+
   /** The oldest comes first. */
   membersByAge(): (OwnerRecord & Fields)[] {
     return [...this.members.values()].sort((a, b) => a.createRevision - b.createRevision);

@@ -12,11 +12,9 @@ import {
   isSilence,
   type NodeReport,
   type Problem,
-  problemsOf,
   type Reach,
   type Survey,
   summarizeProblems,
-  warningsOf,
 } from '../../admin/index.js';
 import {
   certificateName,
@@ -28,11 +26,12 @@ import {
   showsSlowPeer,
 } from '../../base/index.js';
 import { openFilesMax, syncFileData } from '../../system/index.js';
-import { surveyCluster, withDirectors } from '../connect-client.js';
+import { withDirectors } from '../connect-client.js';
 import { engineInUse } from '../engine/engine-in-use.js';
 import { EXIT_FAILED, EXIT_OK, type Finish } from '../failure.js';
 import { addConnect, type ConnectFlags, optionsOf } from '../input/shared-options.js';
 import { print, printJson } from '../output/print.js';
+import { surveyCluster } from '../survey-cluster.js';
 
 interface DoctorFlags extends ConnectFlags {
   readonly data?: string;
@@ -65,15 +64,13 @@ async function runDoctor(flags: DoctorFlags): Promise<number> {
 async function clusterFindings(flags: DoctorFlags): Promise<Finding[]> {
   try {
     return await withDirectors(flags, async (directors, timeoutMs) => {
-      const { survey, wallMs, members, queried, reports } = await surveyCluster(directors, timeoutMs, {
-        all: flags.json,
-      });
+      const cluster = await surveyCluster(directors, timeoutMs, { all: flags.json });
+      const { survey, wallMs, members, queried, reports, problems, warnings } = cluster;
       const links = await checkLinks(directors, survey, queried, queried.length < members.length);
-      const problems = problemsOf(survey, members, wallMs, reports);
       return [
         ...sampleSize(queried, members),
         ...problemFindings(flags.json ? problems : summarizeProblems(problems)),
-        ...warningsOf(survey, wallMs, reports).map(({ what, todo }) => warning('cluster', what, todo)),
+        ...warnings.map(({ what, todo }) => warning('cluster', what, todo)),
         ...checkCluster(survey, members, wallMs, reports),
         ...links,
       ];

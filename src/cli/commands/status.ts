@@ -15,19 +15,19 @@ import {
   isForeign,
   type MetadataStatus,
   type NodeReport,
-  problemsOf,
   type QueueStatus,
   type Survey,
   transportName,
   type WaitingGroup,
-  warningsOf,
 } from '../../admin/index.js';
 import { escapeText, formatDuration } from '../../base/index.js';
-import { surveyCluster, withDirectors } from '../connect-client.js';
+import type { PartitionsStatus } from '../../partitions/index.js';
+import { withDirectors } from '../connect-client.js';
 import { EXIT_OK, type Finish } from '../failure.js';
 import { addConnect, type ConnectFlags } from '../input/shared-options.js';
 import { formatBytes, formatCount, formatPairs, formatTable, orDash, type TableColumn } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
+import { surveyCluster } from '../survey-cluster.js';
 
 interface StatusFlags extends ConnectFlags {
   readonly verbose: boolean;
@@ -46,18 +46,18 @@ export function addStatus(program: Command, finish: Finish): void {
 }
 
 async function runStatus(flags: StatusFlags): Promise<number> {
-  const { survey, members, queried, reports } = await withDirectors(flags, (directors, timeoutMs) =>
+  const cluster = await withDirectors(flags, (directors, timeoutMs) =>
     surveyCluster(directors, timeoutMs, { all: flags.all || flags.json }),
   );
+  const { survey, members, queried, reports, problems, warnings, partitions = [] } = cluster;
   const nodesLeftOut = members.length - queried.length;
-  const problems = problemsOf(survey, members, Date.now(), reports);
   // The first part of the output is about the first director of --connect that answered.
   const asked = flags.connect.map((named) => survey.answering.find(({ address }) => address === named)).find(Boolean);
   const status = (asked ?? survey.answering[0])?.status;
   if (status === undefined) return EXIT_OK;
-  const warnings = warningsOf(survey, Date.now(), reports);
   const fallbacks = fallbacksOf(reports);
-  if (flags.json) printJson({ ...status, problems, warnings, fallbacks, directors: directorsJson(survey) });
+  const json = { ...status, problems, warnings, fallbacks, directors: directorsJson(survey) };
+  if (flags.json) printJson(partitions.length === 0 ? json : { ...json, partitions });
   else {
     const details = flags.verbose ? counters(status) : [];
     const notes = [
@@ -74,6 +74,7 @@ async function runStatus(flags: StatusFlags): Promise<number> {
       verdict,
       formatStatus(status, members, transportsOf(status, reports)),
       ...formatQueues(status.queues),
+      ...(partitions.length === 0 ? [] : [formatTable(PARTITION_COLUMNS, partitions)]),
     ];
     print([...parts, ...groups(survey), ...details].join('\n\n'));
   }
@@ -119,6 +120,11 @@ function formatWorkers({ active, draining }: ClusterStatus['workers'], members: 
 /** A table of the methods with slots or waiting calls, if there are any. */
 export function formatQueues(queues: readonly QueueStatus[] = []): string[] {
   return queues.length === 0 ? [] : [formatTable(QUEUE_COLUMNS, queues)];
+}
+
+function formatOwners({ owners }: PartitionsStatus): string {
+  const listed = owners.slice(0, OWNERS_MAX).map(({ worker, partitions }) => `${worker} (${partitions.length})`);
+  return `${listed.join(', ') || '-'}${owners.length > OWNERS_MAX ? ` and ${owners.length - OWNERS_MAX} more` : ''}`;
 }
 
 function formatDisk({ freeBytes, sizeBytes }: NonNullable<ClusterStatus['disk']>): string {
@@ -261,6 +267,15 @@ const QUEUE_COLUMNS: readonly TableColumn<QueueStatus>[] = [
   { title: 'BUSY SLOTS', value: ({ busySlots }) => formatCount(busySlots), align: 'right' },
   { title: 'SLOTS', value: ({ slots }) => formatCount(slots), align: 'right' },
 ];
+
+const PARTITION_COLUMNS: readonly TableColumn<PartitionsStatus>[] = [
+  { title: 'SERVICE', value: ({ name }) => name },
+  { title: 'PARTITIONS', value: ({ count }) => formatCount(count), align: 'right' },
+  { title: 'OPENING', value: ({ opening }) => formatCount(opening.length), align: 'right' },
+  { title: 'NO OWNER', value: ({ unowned }) => formatCount(unowned.length), align: 'right' },
+  { title: 'OWNERS', value: formatOwners },
+];
+const OWNERS_MAX = 8;
 
 const MEMBER_COLUMNS: readonly TableColumn<MemberRow>[] = [
   { title: 'DIRECTOR', value: ({ member }) => member.node },

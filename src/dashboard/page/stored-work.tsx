@@ -45,6 +45,7 @@ export function StoredWorkPanels({ hasActions }: { readonly hasActions: boolean 
         />
       )}
       {work.actors.length > 0 && <Actors actors={work.actors} note={note} />}
+      {work.partitions.length > 0 && <Partitions partitions={work.partitions} note={note} />}
       {work.schedules.length > 0 && <Schedules schedules={work.schedules} note={note} />}
     </>
   );
@@ -62,6 +63,33 @@ function Actors({ actors, note }: Pick<StoredWork, 'actors'> & { readonly note: 
             <td>{[...new Set(owners.map(({ version }) => version))].join(', ') || '–'}</td>
             <td>{unownedShards === 0 ? 0 : <Mark level="warn">{unownedShards}</Mark>}</td>
           </tr>
+        ))}
+      </Table>
+    </Panel>
+  );
+}
+
+function Partitions({ partitions, note }: Pick<StoredWork, 'partitions'> & { readonly note: string }) {
+  return (
+    <Panel id="partitions" title="Partitions" note={note}>
+      <Table columns={['Service', 'Partitions', 'Opening', 'Without owner']}>
+        {partitions.map((service) => (
+          <Fragment key={service.name}>
+            <tr>
+              <th scope="row">{service.name}</th>
+              <td>{count(service.count)}</td>
+              <td>{count(service.opening.length)}</td>
+              <td>{count(service.unowned.length)}</td>
+            </tr>
+            <tr>
+              <td colSpan={4} class="tags all">
+                {service.owners.map(({ worker, partitions }) => `${worker} (${partitions.length})`).join(', ')}
+                {service.problems.map(({ what, todo }) => (
+                  <div key={what} class="bad">{`${what}: ${todo}`}</div>
+                ))}
+              </td>
+            </tr>
+          </Fragment>
         ))}
       </Table>
     </Panel>

@@ -147,6 +147,22 @@ describe('the dashboard in a browser', () => {
     await text('#actors tbody tr', /^cart10–!256/);
   });
 
+  it('shows the owners of partitions, and a failing open with its error as text', async () => {
+    await using client = await connect('operator');
+    const keys = {
+      count: { count: 4 },
+      'owners/members/0': {},
+      'owners/shards/0': {},
+      'owners/states/0/0': { state: 'open' },
+      'owners/shards/1': {},
+      'owners/states/2/0': { state: 'failed', error: '<b>no space</b>' },
+    };
+    for (const [key, fields] of Object.entries(keys))
+      await client.metadata.put(`flotilla/partitions/index/${key}`, { json: { format: 1, worker: 'w1', ...fields } });
+    await text('#partitions tbody', /^index412w1 \(2\)worker w1 cannot open partition 2 of index \(<b>no space<\/b>\)/);
+    await client.metadata.delete({ prefix: 'flotilla/partitions/' });
+  });
+
   it('shows jobs by state, and failed ones with their errors as text', async () => {
     await using client = await connect();
     const fail = jobs(client).method('sick.fail');

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { Writable } from 'node:stream';
 import { expect } from 'chai';
 import { nodeId, silentLogger } from '../../../src/base/index.js';
-import { surveyCluster } from '../../../src/cli/connect-client.js';
+import { surveyCluster } from '../../../src/cli/survey-cluster.js';
 import { Dashboard, type DashboardSource } from '../../../src/dashboard/index.js';
 import type { ClusterSnapshot } from '../../../src/dashboard/snapshot.js';
 import type { Director } from '../../../src/director/index.js';

@@ -1,0 +1,30 @@
+import { askDirectors, type DirectorClient, GRACE_MS, problemsOf, sampleOfNodes, warningsOf } from '../admin/index.js';
+import { messageOf, RpcError } from '../base/index.js';
+import { listPartitionedServices } from '../partitions/index.js';
+
+/**
+ * Collects the status of all directors and the activity of the `queried` nodes, which in a large cluster are a sample
+ * unless `all` is set. The node lists are empty if that query fails. `wallMs` is the time of the directors' answers.
+ * `partitions` is missing without a leader, and if the caller may not read their keys.
+ */
+export async function surveyCluster(directors: DirectorClient, timeoutMs: number, { all = false } = {}) {
+  const survey = await askDirectors(directors, GRACE_MS.all, timeoutMs);
+  const wallMs = Date.now();
+  const members = await directors.members({ timeoutMs }, survey.answering[0]?.address).catch(() => []);
+  const queried = all ? members : sampleOfNodes(members);
+  const reports = await directors.reports(queried, { timeoutMs: REPORTS_MS });
+  const problems = problemsOf(survey, members, wallMs, reports);
+  const warnings = warningsOf(survey, wallMs, reports);
+  const warn = (error: unknown): undefined => {
+    if (RpcError.from(error).reason === 'FORBIDDEN') return;
+    warnings.push({ what: `partitions were not checked (${messageOf(error)})`, todo: 'try again' });
+  };
+  const groups = survey.answering.flatMap(({ status }) => status.groups);
+  const partitions = groups.some(({ id, role }) => id === 0 && role === 'leader')
+    ? await listPartitionedServices(directors.metadata, AbortSignal.timeout(timeoutMs)).catch(warn)
+    : undefined;
+  for (const service of partitions ?? []) problems.push(...service.problems);
+  return { survey, wallMs, members, queried, reports, partitions, problems, warnings };
+}
+
+const REPORTS_MS = 2_000;
