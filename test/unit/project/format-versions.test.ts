@@ -2,7 +2,9 @@ import { expect } from 'chai';
 import { JOBS_FORMAT } from '../../../src/jobs/broker/record.js';
 import { RECORD_FORMAT } from '../../../src/jobs/broker/record-codec.js';
 import { COMMAND_LEVEL } from '../../../src/metadata/index.js';
+import { COUNT_FORMAT } from '../../../src/partitions/stored-count.js';
 import { SCHEDULE_FORMAT } from '../../../src/schedule/state.js';
+import { OWNERS_FORMAT } from '../../../src/shards/index.js';
 import { SEGMENT_VERSION } from '../../../src/storage/wal/segment-header.js';
 import { readProjectFile } from './project-root.js';
 
@@ -29,6 +31,8 @@ describe('the storage page', () => {
       ['actor state', constant('src/actors/store.ts', 'UNVERSIONED')],
       ['actor state', constant('src/actors/store.ts', 'VERSIONED')],
       ['actor state', constant('src/actors/store.ts', 'WITH_NUMBER_KEYS')],
+      ['partition count', String(COUNT_FORMAT)],
+      ['owner keys', String(OWNERS_FORMAT)],
       ['jobs', String(JOBS_FORMAT)],
       ['job record', '1'],
       ['job record', '2'],
