@@ -148,7 +148,7 @@ export class Cluster implements AsyncDisposable {
     await this.close();
   }
 
-  /** Gives all workers the permissions that actors and schedules need. */
+  /** Gives all workers the permissions that actors, partitions and schedules need. */
   private async grant(rights: readonly string[]): Promise<void> {
     const [operator] = this.options.operators ?? ['*'];
     if (operator === undefined || rights.length === 0) return;

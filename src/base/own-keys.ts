@@ -1,5 +1,5 @@
 /**
- * Flotilla's own keys in the key-value store: those of actors, schedules, locks and elections. Only a request or a
+ * Flotilla's own keys in the key-value store: those of actors, partitions, schedules, locks and elections. Only a request or a
  * permission that names them, by lying entirely within their prefix, reaches them.
  */
 import type { KeyInterval } from './range-permission.js';

@@ -189,7 +189,7 @@ async function makeCertificates({ certs, directors, workers }: UpFlags): Promise
   printError(`flotilla: created development certificates in ${certs}`);
 }
 
-/** Gives the workers the permissions that their actors and schedules need. */
+/** Gives the workers the permissions that their actors, partitions and schedules need. */
 async function grant(flags: UpFlags, directors: readonly Ready[], permissions: readonly string[]): Promise<void> {
   if (permissions.length === 0) return;
   const connect = directors.map((director) => localAddressOf(director.address));

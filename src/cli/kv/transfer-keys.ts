@@ -34,7 +34,7 @@ export async function runExport(prefix: string | undefined, flags: ExportFlags):
     for (const part of parts ?? []) {
       await printKeys(part).catch((error: unknown) => {
         if (!isWithin(OWN_PREFIX, part) || RpcError.from(error).reason !== 'FORBIDDEN') throw error;
-        notes.push(`actors and schedules left out (they need the permission read:${OWN_PREFIX}*)`);
+        notes.push(`actors, partitions and schedules left out (they need the permission read:${OWN_PREFIX}*)`);
       });
     }
     if (leased > 0) notes.push(`${leased} keys with a lease left out (--leased includes them)`);

@@ -22,7 +22,7 @@ export interface RulesReply {
 
 export interface ModuleNeeds {
   readonly rules: AccessRule[];
-  /** The permissions of workers without which the module's actors and schedules do not work. */
+  /** The permissions of workers without which the module's actors, partitions and schedules do not work. */
   readonly required: readonly string[];
 }
 

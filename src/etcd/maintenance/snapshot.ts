@@ -121,7 +121,7 @@ function rangesFor({ host }: EtcdContext, user: MetadataUser): readonly KeyRange
   const permission = `read:${OWN_PREFIX}*`;
   if (user.may(permission)) return [ALL_KEYS, own];
   if (host.store.machine.countKeys(own, 0, 0).found > 0) {
-    const message = `flotilla: the snapshot would omit actors, schedules or locks; grant the permission ${permission}`;
+    const message = `flotilla: the snapshot would omit actors, partitions, schedules or locks; grant the permission ${permission}`;
     throw new GrpcError(STATUS.permissionDenied, message);
   }
   return [ALL_KEYS];

@@ -59,12 +59,14 @@ describe('etcd: Flotilla’s own keys', () => {
     await director.metadata.put('shop', 'prices');
     expect(await snapshot()).to.include('prices');
     await director.metadata.put('flotilla/actors/cart/state/2', 'balance of ann');
+    await director.metadata.put('flotilla/partitions/index/count', { json: { format: 1, count: 12 } });
     expect(await snapshot().catch(String)).to.match(/PERMISSION_DENIED.*grant the permission read:flotilla\/\*/);
     const tls = await pemFor('client', 'operator');
     await using operator = await ClusterClient.connect({ tls, directors: formatAddress(director.address) });
     await operator.admin.setAccess('client:etcd', ['read:*', 'read:flotilla/*']);
     expect(await snapshot())
       .to.include('prices')
-      .and.include('balance of ann');
+      .and.include('balance of ann')
+      .and.include('flotilla/partitions/index/count');
   });
 });

@@ -138,7 +138,7 @@ describe('permissions, from the command line', () => {
     expect((await flotilla(['kv', 'export', '--to', 'flotilla/b'])).stdout).to.equal(lines.slice(0, 2).join(''));
     const partial = await flotilla(['kv', 'export', 'flot'], 'client');
     expect(partial).to.include({ code: 0, stdout: `${lines[0]}${lines[2]}` });
-    expect(partial.stderr).to.include('actors and schedules left out');
+    expect(partial.stderr).to.include('actors, partitions and schedules left out');
     expect((await flotilla(['kv', 'export', 'flotilla/'], 'client')).code).to.equal(1);
     expect((await flotilla(['kv', 'export'], 'anna')).code).to.equal(1);
   });

@@ -364,6 +364,9 @@ describe('the npm package', () => {
       export const worker = cluster.then((each) => each.addWorker({ interceptors: [tracing()] }));
       export const client = cluster.then((each) => each.client({ interceptors: [tracing()] }));
       export const carts = implementActor(defineActor('cart', {}), { state: () => 0, handlers: {} });
+      export const Index = definePartitioned('index', { size: unary<void, number>() }, { count: 2 });
+      export const index = implementPartitioned(Index, { open: () => [1], handlers: { size: (list) => list.length } });
+      export const sizes = client.then((each) => Index.all(each).size());
       export const tls = cluster.then((each) => each.tls('client', 'c1'));
       export const clock: Clock = new SimulatedClock();
       export const rules: Promise<admin.AccessRules> = client.then((each) => each.admin.accessRules());
@@ -372,6 +375,7 @@ describe('the npm package', () => {
     const imports = `import ${names} from 'flotilla-rpc';import { SimulatedClock } from 'flotilla-rpc/testing';
       import { tracing } from 'flotilla-rpc/tracing';
       import { defineActor, implementActor } from 'flotilla-rpc/actors';
+      import { definePartitioned, implementPartitioned } from 'flotilla-rpc/partitions';
       ${SUBPATHS.map((name) => `import * as ${name} from 'flotilla-rpc/${name}';`).join('')}`;
     for (const file of ['types.mts', 'types.cts']) installed.write(file, `${imports}${use}`);
     const options = {

@@ -130,6 +130,18 @@ describe('two copies of the package in one process', () => {
     await ran.promise;
   });
 
+  it('run partitions, whose redirects the other copy follows', async () => {
+    const partitions = await fromSecond<typeof import('../../../src/partitions/index.js')>('partitions/index.js');
+    const Rooms = partitions.definePartitioned('rooms', { number: second.unary<null, number>() }, { count: 4 });
+    const rooms = partitions.implementPartitioned(Rooms, {
+      open: ({ number }) => number,
+      handlers: { number: (n) => n },
+    });
+    await serve({ services: [rooms] });
+    const results = await Rooms.all(await serve({ services: [rooms] })).number(null, { timeoutMs: 60_000 });
+    expect(results.map((result) => (result.ok ? result.value : result.error))).to.deep.equal([0, 1, 2, 3]);
+  });
+
   it("continue the trace of a handler in the other copy's client", async () => {
     const other = await fromSecond<{ tracing: typeof tracing }>('tracing/index.js');
     const spans = new InMemorySpanExporter();
