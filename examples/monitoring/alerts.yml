@@ -116,13 +116,12 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations: { summary: "jobs have used {{ $value | humanizePercentage }} of their quota" }
-      # During a deploy, some partitions are always moving, but their opens succeed. Workers without a lease omit the gauge.
+      # It also fires if a service has lost all workers. During a deploy, some partitions are always moving, but their opens succeed.
       - alert: FlotillaPartitionsUnavailable
         expr: >
-          min by (partitioned_service) (flotilla_partitions_unavailable) > 0
+          group by (partitioned_service) (last_over_time(flotilla_partitions_open[1h] offset 2m))
+          unless on (partitioned_service) flotilla_partitions_unavailable == 0
           unless on (partitioned_service) increase(flotilla_partition_opens_total{outcome="succeeded"}[2m]) > 0
-          or group by (partitioned_service) (last_over_time(flotilla_partitions_open[1h]))
-          unless on (partitioned_service) flotilla_partitions_unavailable
         for: 2m
         labels: { severity: critical }
         annotations: { summary: "partitions of {{ $labels.partitioned_service }} are open on no worker" }
