@@ -1,6 +1,7 @@
 import { brandClass, type Clock, interruptible, linkSignals } from '../../../base/index.js';
 import type { MetadataApi } from '../api.js';
 import type { MetadataEntry, MetadataValue } from '../entry.js';
+import type { MetadataMirror } from '../mirror.js';
 import { WATCH_OPTIONS } from '../options.js';
 import { acquire, lostSignal } from './lock.js';
 import { LockQueue, leaseLost, type QueuePlace } from './lock-queue.js';
@@ -62,10 +63,11 @@ export class MetadataElection {
 
   private async *observeUntil(given: AbortSignal | undefined, left: AbortSignal): Leaders {
     const { signal, unlink } = linkSignals(WATCH_OPTIONS.read({ signal: given }).signal, left, this.outer);
+    let candidates: MetadataMirror | undefined;
     try {
       if (signal.aborted) return;
-      using candidates = await this.metadata.mirror(this.queue.prefix, { signal });
-      signal.addEventListener('abort', () => candidates.close());
+      candidates = await this.metadata.mirror(this.queue.prefix, { signal });
+      signal.addEventListener('abort', () => candidates?.close());
       let lastYielded: string | undefined;
       for await (const entries of candidates.changes()) {
         if (signal.aborted) return;
@@ -76,6 +78,7 @@ export class MetadataElection {
         lastYielded = change;
       }
     } finally {
+      candidates?.close();
       unlink();
     }
   }
