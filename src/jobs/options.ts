@@ -7,6 +7,7 @@ import {
   OPTION,
   OptionReader,
   oneOf,
+  operationError,
   parseNumber,
   RpcError,
 } from '../base/index.js';
@@ -124,7 +125,7 @@ export function submissionOf(
   inheritedKey: string | undefined,
 ): JobSubmission {
   if (definition.partitioning !== undefined) {
-    throw RpcError.of(
+    throw operationError(
       'INPUT_INVALID',
       `${name} belongs to a partition, so it cannot be a job: call it from a job's handler`,
     );

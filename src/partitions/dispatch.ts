@@ -18,7 +18,7 @@ import type { PartitionCall } from './running-calls.js';
 type Admit = (call: PartitionCall) => Partition;
 
 /**
- * Wraps the handler of a method. A call counts as running until its handler has ended, and none of its replies leaves unless the
+ * Wraps the handler of a method. A call counts as running until its handler has ended, and none of its replies or errors leaves unless the
  * worker still owns the partition.
  */
 export function dispatcherOf({ kind }: AnyMethod, handler: PartitionHandler, admit: Admit): UntypedHandler {
@@ -33,7 +33,13 @@ export function dispatcherOf({ kind }: AnyMethod, handler: PartitionHandler, adm
   if (!hasStreamResult(kind)) {
     return (input, context) => {
       const { call, partition } = begin(context);
-      const output = handler(partition.opened?.state, input, context);
+      let output: unknown;
+      try {
+        output = handler(partition.opened?.state, input, context);
+      } catch (error) {
+        partition.confirm();
+        throw error;
+      }
       if (isThenable(output)) return awaitReply(partition, call, output);
       partition.confirm();
       return output;
@@ -50,10 +56,9 @@ export function dispatcherOf({ kind }: AnyMethod, handler: PartitionHandler, adm
         partition.confirm();
         yield message;
       }
-      partition.confirm();
     } finally {
       await source?.return();
-      partition.calls.delete(call);
+      end(partition, call);
     }
   };
 }
@@ -61,10 +66,14 @@ export function dispatcherOf({ kind }: AnyMethod, handler: PartitionHandler, adm
 async function awaitReply(partition: Partition, call: PartitionCall, output: PromiseLike<unknown>): Promise<unknown> {
   partition.calls.add(call);
   try {
-    const reply = await output;
-    partition.confirm();
-    return reply;
+    return await output;
   } finally {
-    partition.calls.delete(call);
+    end(partition, call);
   }
+}
+
+/** @throws RpcError `PARTITION_LOST`, which replaces the outcome of the handler */
+function end(partition: Partition, call: PartitionCall): void {
+  partition.calls.delete(call);
+  partition.confirm();
 }

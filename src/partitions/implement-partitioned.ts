@@ -24,10 +24,7 @@ export function implementPartitioned<
   M extends Methods,
   // TypeScript checks annotated handlers before it infers this from `open`. They would not accept `unknown`.
   State = never,
->(
-  service: PartitionedService<M>,
-  options: PartitionOptions<M, State>,
-): AttachedImplementation {
+>(service: PartitionedService<M>, options: PartitionOptions<M, State>): AttachedImplementation {
   if (typeof service?.partitionOf !== 'function') {
     const message = 'the first argument of implementPartitioned must be the result of definePartitioned';
     throw new FlotillaError('SERVICE_INVALID', message);

@@ -26,6 +26,9 @@ import { countMismatch } from './stored-count.js';
 export class PartitionHost extends ShardAttachment<PartitionMembership, PartitionSettings> implements MembershipHome {
   readonly failures: OpenFailures;
   readonly opens = { succeeded: 0, failed: 0 };
+  private readonly countChecked = Promise.withResolvers<void>();
+  /** A worker that lacks its permissions cannot read the count. It starts, and tells its callers what to grant. */
+  readonly verified = Promise.race([this.countChecked.promise, this.settled.promise]);
   readonly endings = new Map<number, Promise<void>>();
   /** The partitions by their header, for callers with this worker's count. */
   private readonly numbers = new Map<string | undefined, number>();
@@ -48,16 +51,18 @@ export class PartitionHost extends ShardAttachment<PartitionMembership, Partitio
       this.handlers[name] = dispatcherOf(definition, handlers[name] as PartitionHandler, (call) => this.admit(call));
     }
     // Nothing waits for a worker that was started without a registration.
-    this.settled.promise.catch(() => undefined);
+    this.verified.catch(() => undefined);
   }
 
   /** A worker that finds the mismatch while it starts does not start, which also stops a rolling deploy. */
   requireCount(clusterCount: number): void {
     this.clusterCount = clusterCount;
-    if (clusterCount === this.settings.count) return;
-    const error = countMismatch(this.settings, clusterCount);
-    this.settled.reject(error);
-    throw error;
+    if (clusterCount !== this.settings.count) {
+      const error = countMismatch(this.settings, clusterCount);
+      this.countChecked.reject(error);
+      throw error;
+    }
+    this.countChecked.resolve();
   }
 
   metrics(): Metric[] {
@@ -126,7 +131,7 @@ export class PartitionHost extends ShardAttachment<PartitionMembership, Partitio
     if (target === undefined) {
       return RpcError.of(
         'INPUT_INVALID',
-        `${method} belongs to a partition: call it through at() or all() of its definition`,
+        `${method} belongs to a partition: call it through at() or all() of its definition, or through a service that does`,
       );
     }
     if (clusterCount !== undefined && target.count !== clusterCount) {
@@ -145,7 +150,7 @@ export class PartitionHost extends ShardAttachment<PartitionMembership, Partitio
     const partition = membership?.shards[number];
     if (partition?.isHeld === true && partition.opened === undefined)
       return { where: `is being opened by worker ${worker.id}` };
-    if (this.failures.byPartition.has(number) && membership?.owners.claims.has(number) === false) {
+    if (this.failures.byPartition.get(number)?.mayRetry === false && membership?.owners.claims.has(number) === false) {
       return { where: `could not be opened; the log of worker ${worker.id} has the cause` };
     }
     return super.locate(number);

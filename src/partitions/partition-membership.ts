@@ -43,8 +43,9 @@ export class PartitionMembership extends Membership<Partition, PartitionFields> 
   override async load(signal: AbortSignal): Promise<void> {
     await super.load(signal);
     const { members, claims } = this.owners;
-    for (const { count = 0 } of [...members.values(), ...claims.values()]) this.home.requireCount(count);
-    this.home.requireCount(await agreeOnCount(this.metadata, this.home.settings, signal));
+    const { settings } = this.home;
+    const other = [...members.values(), ...claims.values()].find(({ count }) => count !== settings.count);
+    this.home.requireCount(other?.count ?? (await agreeOnCount(this.metadata, settings, signal)));
   }
 
   leave(): void {

@@ -49,7 +49,9 @@ export interface Attachment {
   start(): void;
   /** Called after the first registration. The worker is unready until it resolves, and a rejection fails the start. @internal */
   prepare?(): Promise<void>;
-  /** `Worker.start` waits for it after the first registration, for at most 2 s, and fails if it rejects. */
+  /** Whether the cluster accepts the implementation. `Worker.start` waits for it, and fails if it rejects. @internal */
+  readonly verified?: Promise<unknown>;
+  /** `Worker.start` waits for it after the first registration, for at most 2 s. It must not reject. */
   ready?(): Promise<void>;
   /** Called when `WorkerHost.unready` has changed. @internal */
   onReadinessChange?(): void;

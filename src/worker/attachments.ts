@@ -45,6 +45,7 @@ export class Attachments {
   }
 
   async ready(): Promise<void> {
+    await Promise.all(this.all.map(({ verified }) => verified));
     await this.settle(
       this.all.flatMap((attachment) => attachment.ready?.() ?? []),
       READY_MS,

@@ -1,6 +1,8 @@
 import { expect } from 'chai';
 import { Metadata } from '../../../src/metadata/index.js';
+import type { Attachments } from '../../../src/worker/attachments.js';
 import { readiness } from '../../../src/worker/index.js';
+import { rejects } from '../../support/rejects.js';
 import { errorOf } from '../../unit/client/fake-cluster.js';
 import { replace } from '../mutation.js';
 import { PartitionCluster, steadily } from './partition-cluster.js';
@@ -32,6 +34,30 @@ describe('partitions under faults', () => {
     await sim.pass(4_000);
     expect(sim.events.slice(since).find(({ type }) => type === 'closing')).to.include({ isAborted: true });
     expect(sim.strayCalls).to.deep.equal([]);
+  });
+
+  it("send no handler's error from a worker that was paused for longer than its lease", async () => {
+    const sim = await PartitionCluster.start('paused', 2);
+    const [first] = await sim.add('w1', 'w2');
+    const [partition = 0] = sim.partitionsOf('w1');
+    await sim.run(sim.at(partition).where(0));
+    const call = errorOf(sim.at(partition).missing(4_850));
+    await sim.pass(50);
+    sim.pause(first!);
+    await sim.pass(4_900);
+    sim.resume(first!);
+    expect(await sim.run(call)).to.include({ reason: 'PARTITION_LOST' });
+  });
+
+  it('fail the start of a worker with another count, however late the directors answer', async () => {
+    const sim = await PartitionCluster.start('late count');
+    await sim.add('w1');
+    sim.pause(sim.nodes[0]!);
+    const { attachments } = sim.roomWorker('other', { count: 16 }) as unknown as { attachments: Attachments };
+    const start = rejects(attachments.ready(), /12 partitions in the cluster, but 16/);
+    await sim.pass(3_000);
+    sim.resume(sim.nodes[0]!);
+    await sim.run(start);
   });
 
   it('close on a worker before they open there again after an outage of the directors', async () => {

@@ -1,3 +1,4 @@
+import { RpcError } from '../../../src/base/index.js';
 import type { ClusterClient } from '../../../src/client/index.js';
 import { definePartitioned, implementPartitioned, type OwnedPartition } from '../../../src/partitions/index.js';
 import {
@@ -18,6 +19,8 @@ export function defineRooms(count: number) {
     {
       /** Replies after that many milliseconds. */
       where: unary<number, Place>(),
+      /** Fails after that many milliseconds. */
+      missing: unary<number, Place>(),
       limited: unary<number, Place>({ concurrency: 2 }),
       /** Waits that long, and then calls all partitions. */
       gather: unary<number, Place[]>(),
@@ -153,6 +156,10 @@ export class PartitionCluster extends ActorCluster {
       handlers: {
         where,
         limited: where,
+        async missing(room, delayMs) {
+          await where(room, delayMs);
+          throw new RpcError('NOT_FOUND', 'there is no such room');
+        },
         async gather(room, delayMs, { client }: CallContext) {
           await where(room, delayMs);
           const results = await rooms.all(client).where(0);
