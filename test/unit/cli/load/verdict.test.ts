@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import * as fc from 'fast-check';
 import type { TestPlan } from '../../../../src/cli/load/measure-load.js';
+import { HICCUP_MS } from '../../../../src/cli/load/run-load.js';
 import { RpcError } from '../../../../src/index.js';
 import type { FakeLoadClock } from './fake-clock.js';
 import { hasSlots, type Service, simulate, takes } from './simulate.js';
@@ -95,6 +96,8 @@ describe('a worse service never gets a better verdict', () => {
       const timeout = fc.constantFrom<number>(...timeouts);
       await fc.assert(
         fc.property(plans, timeout, thresholds, faults, slowdown, async (plan, timeoutMs, limit, all, ms) => {
+          // If every stream has sent a message and then pauses for less than a hiccup until the test ends, all look like healthy feeds.
+          fc.pre(name !== 'streams that stall' || ms === 10 || Number(plan.durationMs) > HICCUP_MS);
           const at = (call: number) => all.filter((fault) => fault.call === call);
           const better: Calls = (call) => worstOf({ ms: 10 }, ...at(call).map(({ own }) => own));
           const worse: Calls = (call) => worstOf({ ms }, better(call), ...at(call).map(({ added }) => added));
