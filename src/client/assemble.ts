@@ -1,8 +1,7 @@
 import { AccessControl, AccessFollower } from '../access/index.js';
-import { DirectorClient } from '../admin/index.js';
 import { LIMITS, Quota, type SocketAddress } from '../base/index.js';
 import { type ClientSettings, classTimeoutsMs } from '../config/index.js';
-import { anyDirectorAt, Directors, type DirectorsDependencies } from '../discovery/index.js';
+import { Directors, type DirectorsDependencies } from '../discovery/index.js';
 import { Metadata, RemoteBackend } from '../metadata/index.js';
 import { channelOpener, closeSockets, commonMetrics, type NodeRuntime } from '../node/index.js';
 import type { Metric } from '../observability/index.js';
@@ -13,7 +12,7 @@ import {
   WorkerTable,
 } from '../registry/index.js';
 import {
-  ChannelPool,
+  type ChannelPool,
   type ChannelTarget,
   type ClientInterceptor,
   type ClusterCallOptions,
@@ -236,7 +235,7 @@ function directorWatches(
   return { watcher, accessFollower };
 }
 
-function directorsOf(
+export function directorsOf(
   { runtime, directors, open }: CommonParts,
   hooks?: Pick<DirectorsDependencies, 'workers' | 'onFound'>,
 ): Directors {
@@ -249,35 +248,10 @@ function workersToAsk(table: WorkerTable, workers: readonly RemoteWorker[]): rea
   return connected.length > 0 ? connected : table.list();
 }
 
-function openMetadata({ runtime, settings }: CommonParts, directors: Directors, onShed?: () => void): Metadata {
+export function openMetadata({ runtime, settings }: CommonParts, directors: Directors, onShed?: () => void): Metadata {
   const { clock, random, logger } = runtime;
   const backend = new RemoteBackend(directors, clock, logger);
   return new Metadata({ clock, random, logger, loadShedding: settings.rpc.loadShedding, onShed, backend });
-}
-
-/**
- * Creates a `DirectorClient`. Its surveys reach the directors of any cluster, and its metadata client stays in one. It keeps its
- * deny list up to date while it is connected to one of the given directors.
- */
-export function assembleDirectors(options: StandaloneParts): DirectorClient {
-  const { runtime, directors, open } = options;
-  const channels = new ChannelPool(open, runtime.clock);
-  const view = directorsOf(options);
-  const connected = () => view.current ?? directors.find((address) => channels.isConnected(anyDirectorAt(address)));
-  const acquire = (target: ChannelTarget) => (view.current === undefined ? channels : view.channels).acquire(target);
-  const follower = accessFollowerOf(options, { acquire }, connected);
-  follower?.start();
-  const dispose = async (): Promise<void> => {
-    await follower?.close();
-    await view.close();
-    await options.dispose();
-  };
-  const metadata = (): Metadata => {
-    const answering = connected();
-    if (answering !== undefined) view.use(answering);
-    return openMetadata(options, view);
-  };
-  return new DirectorClient({ directors, channels, openMetadata: metadata, clock: runtime.clock, dispose });
 }
 
 /** Creates a `WorkerRegistry` that is used without a `ClusterClient`. Nothing is sent before `start` is called. */
@@ -303,7 +277,7 @@ export function assembleRegistry(options: CommonParts): {
 }
 
 /** Keeps the deny list of a client up to date. `undefined` when only the node's own deny list applies. */
-function accessFollowerOf(
+export function accessFollowerOf(
   { runtime, settings, access: control }: CommonParts,
   channels: Pick<ChannelPool, 'acquire'>,
   director: () => SocketAddress | undefined,

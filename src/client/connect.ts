@@ -1,20 +1,9 @@
-import type { DirectorClient } from '../admin/index.js';
 import { numberOption } from '../config/index.js';
 import { openNode, unclosedClients } from '../node/index.js';
 import type { NodeChannel } from '../rpc/index.js';
-import { assembleDirectors, assembleRegistry, commonParts, type StandaloneParts } from './assemble.js';
+import { assembleRegistry, commonParts, type StandaloneParts } from './assemble.js';
 import { type ClusterClientOptions, checkOptions, type DirectoryOptions } from './options.js';
 import type { WorkerRegistry } from './worker-registry.js';
-
-/**
- * Creates a client that only talks to directors. It connects with its first call, which fails when no director can be
- * reached.
- *
- * @throws FlotillaError `OPTION_INVALID`, `ADDRESS_INVALID`, `CERT_MISSING`, `CERT_INVALID`
- */
-export async function connectDirectors(options: DirectoryOptions): Promise<DirectorClient> {
-  return assembleDirectors(await openParts(options));
-}
 
 /**
  * Connects to a director and keeps a copy of its worker registry. It does not connect to workers.

@@ -10,7 +10,8 @@ export { type Candidate, eligible, type PickContext, type Strategy, type Usabili
 export { type ServiceScatter, serviceScatter, type WorkerResult } from './calls/broadcast.js';
 export { type Outcome, type Scatter, scatterOf, TargetCalls } from './calls/scatter.js';
 export { ClusterClient } from './cluster-client.js';
-export { connectDirectors, connectWorkerRegistry } from './connect.js';
+export { connectWorkerRegistry } from './connect.js';
+export { connectDirectors } from './connect-directors.js';
 export { CHAIN_HEADER, type ChainedContext, ContextClient } from './context-client.js';
 export { type DrainOptions, drainTimeoutMs } from './drain.js';
 export { NodeClient } from './node-client.js';

@@ -7,14 +7,9 @@ import {
   type SocketAddress,
   silentLogger,
 } from '../../../src/base/index.js';
-import {
-  assembleClient,
-  assembleDirectors,
-  assembleRegistry,
-  commonParts,
-  type StandaloneParts,
-} from '../../../src/client/assemble.js';
+import { assembleClient, assembleRegistry, commonParts, type StandaloneParts } from '../../../src/client/assemble.js';
 import { ClusterClient } from '../../../src/client/cluster-client.js';
+import { assembleDirectors } from '../../../src/client/connect-directors.js';
 import type { WorkerRegistry } from '../../../src/client/index.js';
 import { checkOptions as checkClient } from '../../../src/client/options.js';
 import type { Options } from '../../../src/config/index.js';

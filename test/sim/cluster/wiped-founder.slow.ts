@@ -3,7 +3,8 @@ import { askDirectors, directorFor, formatVerdict, problemsOf } from '../../../s
 import { type FlotillaError, formatAddress, Prng, type RpcError, silentLogger } from '../../../src/base/index.js';
 import { checkOneCluster } from '../../../src/cli/connect-client.js';
 import type { ConnectFlags } from '../../../src/cli/input/shared-options.js';
-import { assembleDirectors, commonParts } from '../../../src/client/assemble.js';
+import { commonParts } from '../../../src/client/assemble.js';
+import { assembleDirectors } from '../../../src/client/connect-directors.js';
 import { checkOptions as checkClient } from '../../../src/client/options.js';
 import { recoverStorage } from '../../../src/director/bootstrap/recovery.js';
 import { directorDependencies } from '../../../src/director/dependencies.js';
