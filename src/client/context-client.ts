@@ -7,6 +7,7 @@ import {
   type CallerLifetime,
   type ClientRequest,
   type ClusterCallOptions,
+  callOf,
   failedStream,
   type Messages,
   type MethodRef,
@@ -207,7 +208,8 @@ export class ContextClient implements Caller<ClusterCallOptions> {
   private within(options: ClusterCallOptions | undefined): ClusterCallOptions {
     const given = CALL_OPTIONS.read(options);
     const checked = Object.assign(given, { context: given.context ?? this.context });
-    const [before, own] = [this.context.headers[CHAIN_HEADER], (this.context as ChainedContext).holder?.turnId];
+    const holder = (this.context as ChainedContext).holder ?? callOf(this.context)?.holder;
+    const [before, own] = [this.context.headers[CHAIN_HEADER], holder?.turnId];
     if (before === undefined && own === undefined) return checked;
     const chain = before === undefined || own === undefined ? (before ?? own) : `${before},${own}`;
     return Object.assign(checked, { headers: { ...checked.headers, [CHAIN_HEADER]: chain } });

@@ -7,8 +7,7 @@ import {
   defineService,
   type MethodDefinition,
   type Methods,
-  PARTITION_HEADER,
-  partitionHeader,
+  type PartitionAddress,
   type Service,
   type ServiceClient,
 } from '../rpc/index.js';
@@ -40,7 +39,6 @@ export function definePartitioned<const M extends Methods>(
   });
   const unaryNames = definitions.filter(([, { kind }]) => kind === 'unary').map(([method]) => method);
   const targets = Array.from({ length: count }, (_, partition) => ({ partition }));
-  const headers = targets.map(({ partition }) => partitionHeader(partition, count));
   const methodsOf = (client: PartitionCaller) => client.service(service) as unknown as Record<string, UntypedMethod>;
 
   const service: PartitionedService<M> = {
@@ -52,11 +50,11 @@ export function definePartitioned<const M extends Methods>(
       throw operationError('INPUT_INVALID', `a key of ${name} must be a string, not ${typeof key}`);
     },
     at(client, target) {
-      const header = headers[numberOf(service, target)] as string;
+      const address = { number: numberOf(service, target), count };
       const calls = methodsOf(client);
       const partition: Record<string, UntypedMethod> = {};
       for (const [method] of definitions) {
-        partition[method] = (input, given) => (calls[method] as UntypedMethod)(input, withPartition(given, header));
+        partition[method] = (input, given) => (calls[method] as UntypedMethod)(input, withAddress(given, address));
       }
       return partition as ServiceClient<M, ClusterCallOptions>;
     },
@@ -64,7 +62,7 @@ export function definePartitioned<const M extends Methods>(
       const calls = methodsOf(client);
       const scatter = (method: string) => (input: unknown, given?: ClusterCallOptions) =>
         client.scatter(targets, given, async ({ partition }, each) =>
-          (calls[method] as UntypedMethod)(input, withPartition(each, headers[partition] as string)),
+          (calls[method] as UntypedMethod)(input, withAddress(each, { number: partition, count })),
         );
       return Object.fromEntries(unaryNames.map((method) => [method, scatter(method)])) as AllPartitions<M>;
     },
@@ -120,11 +118,10 @@ function numberOf({ name, count, partitionOf }: PartitionedService, target: Part
 }
 
 /** Invalid options are passed on as they are, so that the call fails as any other does. */
-function withPartition(given: ClusterCallOptions | undefined, header: string): ClusterCallOptions {
-  if (given === undefined) return { headers: { [PARTITION_HEADER]: header } };
+function withAddress(given: ClusterCallOptions | undefined, partitionAddress: PartitionAddress): ClusterCallOptions {
+  if (given === undefined) return { partitionAddress };
   try {
-    const options: ClusterCallOptions = CALL_OPTIONS.read(given);
-    return Object.assign(options, { headers: { ...options.headers, [PARTITION_HEADER]: header } });
+    return Object.assign(CALL_OPTIONS.read(given), { partitionAddress });
   } catch {
     return given;
   }

@@ -1,13 +1,15 @@
-import { CHAIN_HEADER, type ChainedContext } from '../client/index.js';
+import { CHAIN_HEADER } from '../client/index.js';
 import {
   type AnyMethod,
   type CallContext,
+  type CallState,
   callOf,
   hasStreamResult,
   holdingOutput,
   isThenable,
   type MessageSource,
   outputOf,
+  type PartitionAddress,
   type UntypedHandler,
 } from '../rpc/index.js';
 import type { PartitionHandler } from './api.js';
@@ -15,18 +17,20 @@ import type { Partition } from './partition.js';
 import type { PartitionCall } from './running-calls.js';
 
 /** Returns the open partition that accepts a call, or throws the call's rejection. */
-type Admit = (call: PartitionCall) => Partition;
+type Admit = (call: PartitionCall, address: PartitionAddress | undefined) => Partition;
 
 /**
  * Wraps the handler of a method. A call counts as running until its handler has ended, and none of its replies or errors leaves unless the
  * worker still owns the partition.
  */
 export function dispatcherOf({ kind }: AnyMethod, handler: PartitionHandler, admit: Admit): UntypedHandler {
-  const begin = (context: ChainedContext): { call: PartitionCall; partition: Partition } => {
-    const isResumable = callOf(context)?.isResumable === true;
-    const call = { context, isStream: kind !== 'unary', isResumable, chain: context.headers[CHAIN_HEADER] };
-    const partition = admit(call);
-    context.holder = partition;
+  const begin = (context: CallContext): { call: PartitionCall; partition: Partition } => {
+    // The record is much faster to use than the context.
+    const record = callOf(context) as CallState;
+    const { headers, isResumable = false } = record;
+    const call = { context, isStream: kind !== 'unary', isResumable, chain: headers[CHAIN_HEADER] };
+    const partition = admit(call, record.partition);
+    record.holder = partition;
     return { call, partition };
   };
 

@@ -2,15 +2,7 @@ import { RpcError, type Timer, waitAtMost } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
 import type { MetadataLease } from '../metadata/index.js';
 import type { Metric } from '../observability/index.js';
-import {
-  asRejection,
-  type CallContext,
-  type Methods,
-  PARTITION_HEADER,
-  parsePartitionHeader,
-  partitionHeader,
-  unobserved,
-} from '../rpc/index.js';
+import { asRejection, type Methods, type PartitionAddress, unobserved } from '../rpc/index.js';
 import { ShardAttachment, type ShardLocation } from '../shards/index.js';
 import type { WorkerHost } from '../worker/index.js';
 import type { PartitionHandler, PartitionSettings } from './api.js';
@@ -30,8 +22,6 @@ export class PartitionHost extends ShardAttachment<PartitionMembership, Partitio
   /** A worker that lacks its permissions cannot read the count. It starts, and tells its callers what to grant. */
   readonly verified = Promise.race([this.countChecked.promise, this.settled.promise]);
   readonly endings = new Map<number, Promise<void>>();
-  /** The partitions by their header, for callers with this worker's count. */
-  private readonly numbers = new Map<string | undefined, number>();
   /** Unknown until the worker has read it. */
   private clusterCount: number | undefined;
   private drainTimers: readonly Timer[] = [];
@@ -45,10 +35,8 @@ export class PartitionHost extends ShardAttachment<PartitionMembership, Partitio
   ) {
     super(worker, settings);
     this.failures = new OpenFailures(worker, () => this.membership?.wake());
-    const { count } = settings;
-    for (let number = 0; number < count; number += 1) this.numbers.set(partitionHeader(number, count), number);
     for (const [name, definition] of Object.entries(methods)) {
-      this.handlers[name] = dispatcherOf(definition, handlers[name] as PartitionHandler, (call) => this.admit(call));
+      this.handlers[name] = dispatcherOf(definition, handlers[name] as PartitionHandler, this.admit.bind(this));
     }
     // Nothing waits for a worker that was started without a registration.
     this.verified.catch(() => undefined);
@@ -113,22 +101,21 @@ export class PartitionHost extends ShardAttachment<PartitionMembership, Partitio
   }
 
   /** @throws RpcError `PARTITION_MOVED`, `PARTITION_MISMATCH`, `INPUT_INVALID` */
-  private admit(call: PartitionCall): Partition {
+  private admit(call: PartitionCall, address: PartitionAddress | undefined): Partition {
     const { membership } = this;
     const { context } = call;
-    const partition = membership?.shards[this.numbers.get(context.headers[PARTITION_HEADER]) ?? -1];
+    const partition = address?.count === this.settings.count ? membership?.shards[address.number] : undefined;
     // The last worker keeps its partitions only for the calls that draining workers still have to finish.
     const isServed = membership?.isLast !== true || unobserved(context.peer).role === 'worker';
     if (isServed && partition?.opened !== undefined && partition.isHeld && partition.calls.accepts(call))
       return partition;
-    throw asRejection(this.rejectionOf(context));
+    throw asRejection(this.rejectionOf(context.method, address));
   }
 
-  private rejectionOf({ method, headers }: CallContext): RpcError {
+  private rejectionOf(method: string, target: PartitionAddress | undefined): RpcError {
     const { name, count } = this.settings;
     const { clusterCount } = this;
-    const target = parsePartitionHeader(headers[PARTITION_HEADER]);
-    if (target === undefined) {
+    if (target === undefined || target.number >= target.count) {
       return RpcError.of(
         'INPUT_INVALID',
         `${method} belongs to a partition: call it through at() or all() of its definition, or through a service that does`,

@@ -22,6 +22,7 @@ import {
   type Service,
 } from './service.js';
 import { hasRequest, isSource, type Messages } from './stream-input.js';
+import type { PartitionAddress } from './wire/frame.js';
 
 /**
  * The options of a call. They are read when the call is made. An invalid value or a misspelt name fails the call with
@@ -84,6 +85,8 @@ export interface CallOptions {
    * @internal
    */
   readonly stallMs?: number | undefined;
+  /** Set for a call of a partition. @internal */
+  readonly partitionAddress?: PartitionAddress | undefined;
   /** Whether the input fails by itself when it stalls, so that waiting for it is no stall of the call. @internal */
   readonly isInputTimed?: boolean | undefined;
   /**

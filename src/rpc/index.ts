@@ -81,6 +81,7 @@ export { QueueBudget } from './queue-budget.js';
 export { type BackoffOptions, backoffMs, RetryBudget } from './retry.js';
 export { RootContext } from './server/async-context.js';
 export {
+  type CallState,
   callOf,
   jobCallOf,
   outputOf,
@@ -143,9 +144,6 @@ export {
 export {
   isMailboxFull,
   isRedirect,
-  PARTITION_HEADER,
-  parsePartitionHeader,
-  partitionHeader,
   redirectTarget,
   redirectTimeout,
   redirectWaitMs,
@@ -166,7 +164,7 @@ export {
 } from './slot-service.js';
 export { hasRequest, type Messages, messagesOf, type RequestAndMessages, withMessages } from './stream-input.js';
 export { printableReason, readUnready, unreadyError, unreadyReasonOf } from './unready.js';
-export { LANE_PAYLOAD_MAX } from './wire/frame.js';
+export { LANE_PAYLOAD_MAX, type PartitionAddress } from './wire/frame.js';
 export { DIALECT } from './wire/marks.js';
 export { decodeMessage, encodeMessage, joinedMessage } from './wire/message.js';
 export { isBytes } from './wire/sendable.js';

@@ -1,24 +1,10 @@
 /**
  * The protocol of sharded methods, whose calls only one worker accepts: the owner of the call's shard. Any other worker
- * that serves the method redirects the call. The shard of an actor follows from the input. A partition is a shard that a header
- * names, because a stream of inputs has no single message for it.
+ * that serves the method redirects the call. The shard of an actor follows from the input. A partition is a shard that the head
+ * of the call names, because a stream of inputs has no single message for it.
  */
 import { isRecord, type NodeId, RpcError } from '../base/index.js';
 import type { AnyMethod } from './service.js';
-
-/** `NUMBER/COUNT`: the partition of a call, and how many the caller's definition has. */
-export const PARTITION_HEADER = 'flotilla-partition';
-
-export function partitionHeader(number: number, count: number): string {
-  return `${number}/${count}`;
-}
-
-/** `undefined` if the header is missing or names no partition. */
-export function parsePartitionHeader(value = ''): { readonly number: number; readonly count: number } | undefined {
-  const [number = 0, count = 0] = value.split('/').map(Number);
-  const isValid = Number.isInteger(number) && number >= 0 && number < count && partitionHeader(number, count) === value;
-  return isValid ? { number, count } : undefined;
-}
 
 /** What all methods with the same owners share; `undefined` for a method that any worker may serve. */
 export function shardingOf({ shardOf, partitioning }: AnyMethod): object | undefined {

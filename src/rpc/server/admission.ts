@@ -22,7 +22,7 @@ import { ServerCall } from './server-call.js';
  */
 export function admit(
   calls: ConnectionCalls,
-  { methodName, methodNumber, sentMs, timeoutMs, headers, isNested }: CallHead,
+  { methodName, methodNumber, sentMs, timeoutMs, headers, isNested, partition }: CallHead,
   callId: number,
   trafficClass: TrafficClass,
   isChild = false,
@@ -68,6 +68,7 @@ export function admit(
   if (key !== NO_KEY) call.fairnessKey = key;
   capacity?.count(1, calls.peer.fingerprint, key);
   call.capacity = capacity;
+  call.partition = partition;
   call.isGranted = isGranted;
   call.isOwnWork = isOwnWork;
   call.isOfBackgroundWork = isLate && served.isWork && !isNested;

@@ -6,6 +6,7 @@ import { types } from 'node:util';
 import type { Clock, RpcError } from '../../base/index.js';
 import type { PropagatingContext } from '../propagation.js';
 import type { CallContext } from '../service.js';
+import type { PartitionAddress } from '../wire/frame.js';
 import type { FailedCall } from './failure-log.js';
 import { HandlerOutput } from './handler-output.js';
 import type { JobCall } from './job-call.js';
@@ -25,6 +26,10 @@ export interface CallState
   readonly messageBytes?: number;
   readonly isOwnWork?: boolean;
   readonly isResumable?: boolean;
+  /** The partition that the caller has named. */
+  readonly partition?: PartitionAddress | undefined;
+  /** That partition once it waits for the call, and so for its nested calls. */
+  holder?: { readonly turnId: string } | undefined;
   stop?(error: RpcError): void;
   askToFinish?(reason: RpcError): void;
   setWaiting?(isWaiting: boolean): void;

@@ -82,6 +82,10 @@ export class ServerCall implements CallState {
   heartbeats: Heartbeats | undefined = undefined;
   /** Whether its caller continues the stream at another server. @internal */
   isResumable = false;
+  /** @internal */
+  partition: CallState['partition'] = undefined;
+  /** @internal */
+  holder: CallState['holder'] = undefined;
   /** Set once `drainSignal` has been read. @internal */
   usedDrainSignal: AbortSignal | undefined = undefined;
   readonly connectionCalls: CallConnection;

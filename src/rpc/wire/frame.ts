@@ -157,6 +157,7 @@ export function writePreamble(out: SendBuffer, kind: number, trafficClass: numbe
 }
 
 export const TIMESTAMP_BYTES = 8;
+export const PARTITION_BYTES = 6;
 
 /** Appends a time in milliseconds on this node's monotonic clock. */
 export function writeTimestamp(out: SendBuffer, nowMs: number): void {
@@ -171,7 +172,14 @@ export const LANE_LENGTH_MAX = LIMITS.laneFrameBytesMax - LENGTH_FIELD_BYTES;
 /** Maximum payload size of a lane frame, allowing for the longest method name and headers. */
 export const LANE_PAYLOAD_MAX =
   LIMITS.laneFrameBytesMax -
-  (FRAME_HEADER_BYTES + TIMESTAMP_BYTES + 4 + 1 + LIMITS.methodNameBytesMax + 2 + LIMITS.headersBytesMax);
+  (FRAME_HEADER_BYTES +
+    TIMESTAMP_BYTES +
+    4 +
+    PARTITION_BYTES +
+    1 +
+    LIMITS.methodNameBytesMax +
+    2 +
+    LIMITS.headersBytesMax);
 
 /** Returns the largest `length` of a frame on a call stream whose messages may have `messageBytesMax` bytes. */
 export function streamLengthMax(messageBytesMax: number): number {
@@ -182,13 +190,22 @@ export function streamLengthMax(messageBytesMax: number): number {
  * The head of a call, the same in REQUEST (a payload follows) and OPEN (none does):
  *
  * ```
- * | with TIMESTAMP: sentMs f64 | timeoutMs u32 | method: u16 number, or with NAMED u8 length + UTF-8 |
- * | with HEADERS: u16 length + map |
+ * | with TIMESTAMP: sentMs f64 | timeoutMs u32 | for a partition: 0xffff, number u16, count u16 |
+ * | method: u16 number, or with NAMED u8 length + UTF-8 | with HEADERS: u16 length + map |
  * ```
  *
  * `timeoutMs` is the time that the call has left, or 0 if it has no deadline. The number of a method is its position in
  * the list of the server's hello.
  */
+
+/** The partition of a call, and how many the caller's definition has. */
+export interface PartitionAddress {
+  readonly number: number;
+  readonly count: number;
+}
+
+/** No flag is left for the address. No method begins with these bytes, so a server that does not know them rejects the call. */
+export const PARTITION_MARK = 0xffff;
 
 /** Appends a head, after its timestamp. `method` is the method's number, or with the flag NAMED its name in UTF-8. */
 export function writeCallHead(
@@ -196,19 +213,22 @@ export function writeCallHead(
   timeoutMs: number,
   method: number | Buffer,
   headers: Readonly<Record<string, string>> | undefined,
+  partition?: PartitionAddress,
 ): void {
-  if (typeof method === 'number') {
-    const at = out.reserve(6);
-    out.bytes.writeUInt32BE(timeoutMs, at);
-    out.bytes.writeUInt16BE(method, at + 4);
-    out.commit(6);
-  } else {
-    const at = out.reserve(5 + method.length);
-    out.bytes.writeUInt32BE(timeoutMs, at);
-    out.bytes[at + 4] = method.length;
-    method.copy(out.bytes, at + 5);
-    out.commit(5 + method.length);
+  const start = out.reserve(4 + PARTITION_BYTES + (typeof method === 'number' ? 2 : 1 + method.length));
+  const { bytes } = out;
+  let at = bytes.writeUInt32BE(timeoutMs, start);
+  if (partition !== undefined) {
+    at = bytes.writeUInt16BE(PARTITION_MARK, at);
+    at = bytes.writeUInt16BE(partition.number, at);
+    at = bytes.writeUInt16BE(partition.count, at);
   }
+  if (typeof method === 'number') at = bytes.writeUInt16BE(method, at);
+  else {
+    at = bytes.writeUInt8(method.length, at);
+    at += method.copy(bytes, at);
+  }
+  out.commit(at - start);
   if (headers !== undefined) writeHeaders(out, headers);
 }
 

@@ -1,5 +1,5 @@
 import { RpcError } from '../../base/index.js';
-import { FLAG, readHeaders, TIMESTAMP_BYTES } from './frame.js';
+import { FLAG, PARTITION_BYTES, PARTITION_MARK, type PartitionAddress, readHeaders, TIMESTAMP_BYTES } from './frame.js';
 
 /**
  * Reads a head into one reused object, valid until the next call.
@@ -12,17 +12,23 @@ export function readCallHead(flags: number, bytes: Buffer, bodyStart: number, en
   if (end - start < 5) throw truncatedHead();
   head.sentMs = hasTimestamp ? bytes.readDoubleBE(bodyStart) : Number.NaN;
   head.timeoutMs = bytes.readUInt32BE(start);
-  let at: number;
+  let at = start + 4;
+  head.partition = undefined;
+  if (end - at >= 2 && bytes.readUInt16BE(at) === PARTITION_MARK) {
+    if (end - at <= PARTITION_BYTES) throw truncatedHead();
+    head.partition = { number: bytes.readUInt16BE(at + 2), count: bytes.readUInt16BE(at + 4) };
+    at += PARTITION_BYTES;
+  }
+  const methodStart = at;
   if ((flags & FLAG.NAMED) === 0) {
-    at = start + 6;
+    at += 2;
     if (at > end) throw truncatedHead();
-    head.methodNumber = bytes.readUInt16BE(start + 4);
+    head.methodNumber = bytes.readUInt16BE(methodStart);
     head.methodName = undefined;
   } else {
-    const length = bytes[start + 4] as number;
-    at = start + 5 + length;
+    at += 1 + (bytes[methodStart] as number);
     if (at > end) throw truncatedHead();
-    head.methodName = bytes.toString('utf8', start + 5, at);
+    head.methodName = bytes.toString('utf8', methodStart + 1, at);
     head.methodNumber = -1;
   }
   head.headers = undefined;
@@ -40,6 +46,7 @@ export interface CallHead {
   /** `undefined` when the frame contains the number of the method. */
   methodName: string | undefined;
   methodNumber: number;
+  partition?: PartitionAddress | undefined;
   headers: Readonly<Record<string, string>> | undefined;
   /** The offset at which the payload begins. */
   payloadStart: number;
@@ -51,6 +58,7 @@ const head: CallHead = {
   timeoutMs: 0,
   methodName: undefined,
   methodNumber: -1,
+  partition: undefined,
   headers: undefined,
   payloadStart: 0,
   isNested: false,

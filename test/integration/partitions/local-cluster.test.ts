@@ -49,10 +49,9 @@ describe('partitions in Cluster.local', () => {
       expect(() => gateway({ services: [Shelves] })).to.throw(/has shelves, but HTTP calls cannot name a partition/);
     });
 
-    it('never passes on the header of a partition', async () => {
+    it('cannot reach a partition by the name of its method', async () => {
       const services = ['shelves.*'];
-      expect(() => gateway({ services, requestHeaders: ['flotilla-partition'] })).to.throw(/requestHeaders/);
-      const headers = { 'content-type': 'application/json', 'flotilla-partition': '1/4' };
+      const headers = { 'content-type': 'application/json' };
       const request = new Request('http://localhost/shelves/number', { method: 'POST', headers, body: '{}' });
       const response = await gateway({ services })(request);
       expect(await response.text()).to.include('shelves.number belongs to a partition');

@@ -71,7 +71,7 @@ describe('a call to a partition', () => {
     const calls = [
       sim.caller.service(sim.rooms).where(0),
       sim.caller.callWorker('rooms.where', 0),
-      sim.caller.callWorker('rooms.where', 0, undefined, { headers: { 'flotilla-partition': '12/12' } }),
+      sim.caller.service(sim.rooms).where(0, { partitionAddress: { number: 12, count: 12 } }),
     ];
     for (const error of await sim.run(Promise.all(calls.map(errorOf)))) {
       expect(error).to.include({ reason: 'INPUT_INVALID', maybeExecuted: false });

@@ -2,7 +2,6 @@ import { backoffMs, type NodeId, type RpcError } from '../../../base/index.js';
 import {
   type AnyMethod,
   type ClusterCallOptions,
-  PARTITION_HEADER,
   redirectTarget,
   redirectTimeout,
   redirectWaitMs,
@@ -164,7 +163,7 @@ interface ShardedOptions extends ClusterCallOptions {
 }
 
 function shardIn(options: ShardedOptions | undefined): number {
-  return options?.shard ?? Number.parseInt(options?.headers?.[PARTITION_HEADER] ?? '0', 10);
+  return options?.shard ?? options?.partitionAddress?.number ?? 0;
 }
 
 function endOfSearch({ env, deadlineMs }: CallView): number {

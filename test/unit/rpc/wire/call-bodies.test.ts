@@ -11,7 +11,13 @@ import {
 } from '../../../../src/base/index.js';
 import { readErrorBody } from '../../../../src/rpc/wire/error-body.js';
 import { writeErrorBody } from '../../../../src/rpc/wire/error-writer.js';
-import { encodeMethodName, FLAG, writeCallHead } from '../../../../src/rpc/wire/frame.js';
+import {
+  encodeMethodName,
+  FLAG,
+  PARTITION_MARK,
+  type PartitionAddress,
+  writeCallHead,
+} from '../../../../src/rpc/wire/frame.js';
 import { readCallHead } from '../../../../src/rpc/wire/head-reader.js';
 import { chooseVersion, parseHello, parseHelloAck } from '../../../../src/rpc/wire/hello.js';
 import { decodeMessage, encodeMessage } from '../../../../src/rpc/wire/message.js';
@@ -27,11 +33,14 @@ const headersArbitrary = fc.dictionary(
 
 const heads = fc.record({
   timeoutMs: fc.nat(0xffff_ffff),
-  method: fc.oneof(fc.nat(0xffff), fc.stringMatching(/^[a-z]{1,20}\.[A-Za-z]{1,20}$/)),
+  method: fc.oneof(fc.nat(PARTITION_MARK - 1), fc.stringMatching(/^[a-z]{1,20}\.[A-Za-z]{1,20}$/)),
   headers: fc.option(headersArbitrary, { nil: undefined }),
+  partition: fc.option(fc.record({ number: fc.nat(0xffff), count: fc.nat(0xffff) }), { nil: undefined }),
 });
 
-type Head = typeof heads extends fc.Arbitrary<infer T> ? T : never;
+type Head = Omit<typeof heads extends fc.Arbitrary<infer T> ? T : never, 'partition'> & {
+  partition?: PartitionAddress | undefined;
+};
 
 function written(write: (out: SendBuffer) => void): Buffer {
   const out = new SendBuffer(8);
@@ -39,10 +48,10 @@ function written(write: (out: SendBuffer) => void): Buffer {
   return Buffer.from(out.view(out.length));
 }
 
-function headBytes({ timeoutMs, method, headers }: Head): { flags: number; bytes: Buffer } {
+function headBytes({ timeoutMs, method, headers, partition }: Head): { flags: number; bytes: Buffer } {
   const flags = (typeof method === 'string' ? FLAG.NAMED : 0) | (headers === undefined ? 0 : FLAG.HEADERS);
   const wireMethod = typeof method === 'string' ? encodeMethodName(method) : method;
-  return { flags, bytes: written((out) => writeCallHead(out, timeoutMs, wireMethod, headers)) };
+  return { flags, bytes: written((out) => writeCallHead(out, timeoutMs, wireMethod, headers, partition)) };
 }
 
 /** Fails when `act` throws anything but an `RpcError` of the reason. */
@@ -66,6 +75,7 @@ describe('the head of a call', () => {
         expect(read.timeoutMs).to.equal(head.timeoutMs);
         expect(read.methodName ?? read.methodNumber).to.equal(head.method);
         expect(read.headers).to.deep.equal(head.headers);
+        expect(read.partition).to.deep.equal(head.partition && { ...head.partition });
         expect(read.payloadStart).to.equal(before.length + bytes.length);
       }),
     );
