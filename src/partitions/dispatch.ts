@@ -1,4 +1,3 @@
-import { CHAIN_HEADER } from '../client/index.js';
 import {
   type AnyMethod,
   type CallContext,
@@ -27,8 +26,7 @@ export function dispatcherOf({ kind }: AnyMethod, handler: PartitionHandler, adm
   const begin = (context: CallContext): { call: PartitionCall; partition: Partition } => {
     // The record is much faster to use than the context.
     const record = callOf(context) as CallState;
-    const { headers, isResumable = false } = record;
-    const call = { context, isStream: kind !== 'unary', isResumable, chain: headers[CHAIN_HEADER] };
+    const call = { context, isStream: kind !== 'unary', isResumable: record.isResumable === true };
     const partition = admit(call, record.partition);
     record.holder = partition;
     return { call, partition };

@@ -27,6 +27,7 @@ export interface PartitionHolder {
 export class Partition implements OwnedShard, CallsOwner {
   readonly number: number;
   readonly token: number;
+  /** Its name in the chain of its handlers' nested calls. */
   readonly turnId: string;
   readonly calls: RunningCalls;
   /** What `open` has returned. */

@@ -1,4 +1,5 @@
 import { LIMITS, onAbort, type RpcError, type Timer } from '../base/index.js';
+import { CHAIN_HEADER } from '../client/index.js';
 import { type CallContext, callOf } from '../rpc/index.js';
 import type { WorkerHost } from '../worker/index.js';
 import type { PartitionSettings } from './api.js';
@@ -8,14 +9,10 @@ export interface PartitionCall {
   readonly isStream: boolean;
   /** Whether it is a stream that its caller continues at the next owner, so that a move need not wait for it. */
   readonly isResumable: boolean;
-  /** The partitions and actors whose running calls wait for this one, if any. */
-  readonly chain: string | undefined;
 }
 
 /** The partition of a {@link RunningCalls}. */
 export interface CallsOwner {
-  /** Its name in a chain. */
-  readonly turnId: string;
   /** Called when a move has nothing more to wait for. */
   close(): void;
   /** Called when {@link RunningCalls.isBusy} has changed. */
@@ -159,14 +156,16 @@ export class RunningCalls {
   }
 
   /**
-   * Whether a running call may be waiting for this one, and would deadlock without it. That is certain if the chain names this
-   * partition. Otherwise two moving partitions may be waiting for each other. Such calls are accepted only while one without a
-   * chain is awaited, so that a steady flow of them cannot block the move.
+   * Whether an awaited call may be waiting for this one, perhaps by way of another moving partition, and would deadlock without
+   * it. Only a call that is nested more deeply can be such a one. A steady flow of them thus cannot block the move.
    */
-  private mayBeAwaited({ chain }: PartitionCall): boolean {
-    if (chain === undefined) return false;
-    return (
-      chain.split(',').includes(this.owner.turnId) || this.awaited.values().some((call) => call.chain === undefined)
-    );
+  private mayBeAwaited(call: PartitionCall): boolean {
+    const depth = depthOf(call);
+    return depth > 0 && this.awaited.values().some((awaited) => depthOf(awaited) < depth);
   }
+}
+
+/** The number of partitions and actors whose running calls wait for a call. */
+function depthOf({ context }: PartitionCall): number {
+  return context.headers[CHAIN_HEADER]?.split(',').length ?? 0;
 }

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { definePartitioned, implementPartitioned } from '../../../src/partitions/index.js';
 import { defineService, implement, unary } from '../../../src/rpc/index.js';
 import { errorOf } from '../../unit/client/fake-cluster.js';
 import { PartitionCluster, steadily } from './partition-cluster.js';
@@ -82,6 +83,25 @@ describe('partitions that move', () => {
     const [first] = await sim.add('w1', 'w2');
     const stop = steadily(sim, 36, (lane) => sim.at(lane % 12).gather(20 + lane));
     await sim.add('w3');
+    expect(await sim.run(first!.drain())).to.equal(true);
+    const { failures, longestMs } = await stop();
+    expect(failures).to.deep.equal([]);
+    expect(longestMs).to.be.below(2_000);
+    expectOrderly(sim);
+  });
+
+  it('do not deadlock either if the calls of those handlers are nested themselves', async () => {
+    const sim = await PartitionCluster.start('nested twice');
+    const Front = definePartitioned('front', { run: unary<number, unknown>() }, { count: 1 });
+    const front = implementPartitioned(Front, {
+      open: () => undefined,
+      handlers: { run: (_, lane, { client }) => sim.rooms.at(client, { partition: lane % 12 }).gather(20 + lane) },
+    });
+    await sim.grant([front]);
+    sim.worker('front', [front]);
+    const [first] = await sim.add('w1', 'w2');
+    const stop = steadily(sim, 24, (lane) => Front.at(sim.caller, { partition: 0 }).run(lane));
+    await sim.pass(200);
     expect(await sim.run(first!.drain())).to.equal(true);
     const { failures, longestMs } = await stop();
     expect(failures).to.deep.equal([]);
