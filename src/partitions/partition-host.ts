@@ -78,7 +78,7 @@ export class PartitionHost extends ShardAttachment<PartitionMembership, Partitio
       for (const partition of membership.partitions) partition.stopStreams();
     };
     this.drainTimers = [
-      worker.clock.setTimer(timeoutMs / 2, () => membership.hurry(), { unref: true }),
+      worker.clock.setTimer(timeoutMs / 2, () => membership.hurry(this.drainEndMs), { unref: true }),
       worker.clock.setTimer(timeoutMs * STREAMS_SHARE, stopStreams, { unref: true }),
     ];
     membership.leave();

@@ -20,8 +20,8 @@ export class PartitionMembership extends Membership<Partition, PartitionFields> 
   /** Resolves after {@link leave}, when the worker has no partition that another could take. */
   readonly handedOver = Promise.withResolvers<void>();
   protected isLeaving = false;
-  /** Whether the partitions move all together, and without regard to their calls' duration. */
-  private isUrgent = false;
+  /** Set when the partitions move all together, and have to be gone by that time. */
+  private endMs: number | undefined;
   private readonly home: MembershipHome;
 
   constructor(home: MembershipHome, client: ClusterClient, lease: MetadataLease) {
@@ -53,9 +53,9 @@ export class PartitionMembership extends Membership<Partition, PartitionFields> 
     this.wake();
   }
 
-  /** After {@link leave}, moves the remaining partitions without further delay. */
-  hurry(): void {
-    this.isUrgent = true;
+  /** After {@link leave}, moves the remaining partitions without further delay, so that they are gone at `endMs`. */
+  hurry(endMs: number): void {
+    this.endMs = endMs;
     this.wake();
   }
 
@@ -69,9 +69,9 @@ export class PartitionMembership extends Membership<Partition, PartitionFields> 
 
   protected plan(): Plan {
     const plan = planPartitions(this.lease.id, this.owners);
-    const isUrgent = this.isUrgent && !this.isLast;
+    const endMs = this.isLast ? undefined : this.endMs;
     for (const partition of this.partitions) {
-      if (isUrgent || plan.moves.includes(partition.number)) partition.leave(isUrgent);
+      if (endMs !== undefined || plan.moves.includes(partition.number)) partition.leave(endMs);
       else partition.calls.stay();
     }
     return this.isUnready ? { claims: [], isSettled: true } : plan;

@@ -63,9 +63,9 @@ export class Partition implements OwnedShard, CallsOwner {
   }
 
   /** Closes the partition after its running calls. See {@link RunningCalls.leave}. */
-  leave(isUrgent: boolean): void {
+  leave(endMs: number | undefined): void {
     if (this.opened === undefined) this.drop(MOVING);
-    else this.calls.leave(RpcError.of('DRAINING', `${this.title} is moving`).asMaybeExecuted(), isUrgent);
+    else this.calls.leave(RpcError.of('DRAINING', `${this.title} is moving`).asMaybeExecuted(), endMs);
   }
 
   /** Fails the running calls, and closes the partition when their handlers have ended. */

@@ -32,7 +32,7 @@ export interface CallsOwner {
  * ```
  *
  * While `leaving`, only new streams are held back, so that one long call does not block the short ones. While `finishing`, all
- * new calls are.
+ * new calls are. A move with a deadline is never postponed, and enters `finishing` at the latest `moveWaitMs` before it.
  */
 export class RunningCalls {
   private phase: 'serving' | 'leaving' | 'finishing' | 'postponed' | 'ended' = 'serving';
@@ -40,7 +40,8 @@ export class RunningCalls {
   /** The calls whose end ends the phase. */
   private awaited = new Set<PartitionCall>();
   private readonly idle = Promise.withResolvers<void>();
-  private isUrgent = false;
+  /** When the move must have ended, if it cannot be postponed. */
+  private endMs: number | undefined;
   private timer: Timer | undefined;
   private readonly owner: CallsOwner;
   private readonly worker: WorkerHost;
@@ -86,13 +87,15 @@ export class RunningCalls {
   /**
    * Begins a move, and aborts the `drainSignal` of the streams that it waits for.
    *
-   * @param isUrgent whether the move cannot be postponed
+   * @param endMs the deadline of a move that cannot be postponed
    */
-  leave(why: RpcError, isUrgent: boolean): void {
-    this.isUrgent = isUrgent;
-    if (this.phase !== 'serving' && !(isUrgent && this.phase === 'postponed')) return;
-    for (const { context, isStream } of this.running) if (isStream) callOf(context)?.askToFinish?.(why);
-    this.enter('leaving');
+  leave(why: RpcError, endMs: number | undefined): void {
+    const isNewDeadline = endMs !== this.endMs;
+    this.endMs = endMs;
+    if (this.phase === 'serving' || (this.phase === 'postponed' && endMs !== undefined)) {
+      for (const { context, isStream } of this.running) if (isStream) callOf(context)?.askToFinish?.(why);
+      this.enter('leaving');
+    } else if (isNewDeadline) this.limitPhase();
   }
 
   /** Reverses {@link leave}, unless it is too late. */
@@ -118,13 +121,23 @@ export class RunningCalls {
 
   private enter(phase: 'leaving' | 'finishing' | 'ended'): void {
     this.phase = phase;
-    this.timer?.cancel();
-    if (phase !== 'ended') {
-      this.timer = this.worker.clock.setTimer(this.settings.moveWaitMs, () => this.postpone(), { unref: true });
-    }
+    this.limitPhase();
     this.awaited = new Set();
     for (const call of this.running) this.awaitCall(call);
     this.advance();
+  }
+
+  private limitPhase(): void {
+    const { phase, endMs } = this;
+    const { clock } = this.worker;
+    const { moveWaitMs } = this.settings;
+    this.timer?.cancel();
+    if (endMs === undefined && (phase === 'leaving' || phase === 'finishing')) {
+      this.timer = clock.setTimer(moveWaitMs, () => this.postpone(), { unref: true });
+    } else if (endMs !== undefined && phase === 'leaving') {
+      const waitMs = Math.max(0, endMs - moveWaitMs - clock.nowMs());
+      this.timer = clock.setTimer(waitMs, () => this.enter('finishing'), { unref: true });
+    }
   }
 
   private advance(): void {
@@ -139,7 +152,6 @@ export class RunningCalls {
   }
 
   private postpone(): void {
-    if (this.isUrgent) return;
     this.phase = 'postponed';
     this.owner.onBusyChange();
   }

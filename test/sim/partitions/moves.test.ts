@@ -123,6 +123,17 @@ describe('partitions that move', () => {
     expectOrderly(sim);
   });
 
+  it('fail no call in a drain although their calls take seconds and overlap', async () => {
+    const sim = await PartitionCluster.start('overlap', 24);
+    const [first] = await sim.add('w1', 'w2');
+    const stop = steadily(sim, 96, (lane) => sim.at(lane % 24).where(3_000 + lane * 10));
+    await sim.pass(20_000);
+    expect(await sim.run(first!.drain())).to.equal(true);
+    expect((await stop()).failures).to.deep.equal([]);
+    await sim.settle();
+    expectOrderly(sim);
+  });
+
   it('are those without endless streams, which a join does not cut', async () => {
     const sim = await PartitionCluster.start('streams');
     await sim.add('w1');
