@@ -19,8 +19,8 @@ import type { PartitionCall } from './running-calls.js';
 type Admit = (call: PartitionCall, address: PartitionAddress | undefined) => Partition;
 
 /**
- * Wraps the handler of a method. A call counts as running until its handler has ended, and none of its replies or errors leaves unless the
- * worker still owns the partition.
+ * Wraps the handler of a method. A call counts as running until its handler has ended, and none of its replies or errors leaves
+ * unless the worker still owns the partition.
  */
 export function dispatcherOf({ kind }: AnyMethod, handler: PartitionHandler, admit: Admit): UntypedHandler {
   const begin = (context: CallContext): { call: PartitionCall; partition: Partition } => {
@@ -47,7 +47,7 @@ export function dispatcherOf({ kind }: AnyMethod, handler: PartitionHandler, adm
       return output;
     };
   }
-  return async function* (input: unknown, context: CallContext): AsyncGenerator<unknown, void, undefined> {
+  async function* replies(input: unknown, context: CallContext): AsyncGenerator<unknown, void, undefined> {
     const { call, partition } = begin(context);
     let source: MessageSource | undefined;
     partition.calls.add(call);
@@ -62,6 +62,11 @@ export function dispatcherOf({ kind }: AnyMethod, handler: PartitionHandler, adm
       await source?.return();
       end(partition, call);
     }
+  }
+  return (input, context) => {
+    // Only a rejection that is thrown synchronously stays a redirect if an interceptor retries the call.
+    begin(context);
+    return outputOf(context).add(replies(input, context));
   };
 }
 

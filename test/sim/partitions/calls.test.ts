@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { jobs } from '../../../src/jobs/index.js';
-import { defineService, implement, unary } from '../../../src/rpc/index.js';
+import { defineService, implement, type ServerInterceptor, unary } from '../../../src/rpc/index.js';
 import { errorOf } from '../../unit/client/fake-cluster.js';
 import { defineRooms, PartitionCluster } from './partition-cluster.js';
 
@@ -87,6 +87,25 @@ describe('a call to a partition', () => {
   it('cannot be a job', async () => {
     const error = await sim.run(errorOf(jobs(sim.caller).service(sim.rooms).where(0)));
     expect(error.message).to.include('cannot be a job');
+  });
+
+  it('is redirected although a server interceptor retries its stream', async () => {
+    const retry: ServerInterceptor = (next) =>
+      async function* (input, context) {
+        try {
+          yield* next(input, context) as AsyncIterable<unknown>;
+        } catch {
+          yield* next(input, context) as AsyncIterable<unknown>;
+        }
+      };
+    const options = {};
+    const other = await PartitionCluster.start('retried stream', 4, { options });
+    Object.assign(options, { interceptors: [retry] });
+    await other.add('w1', 'w2', 'w3', 'w4');
+    for (const [partition, worker] of other.open()) {
+      const [reply] = await other.run(Array.fromAsync(other.at(partition).ticks(1)));
+      expect(reply).to.include({ partition, worker });
+    }
   });
 
   it('fails with the command that grants the permissions, and works after that', async () => {

@@ -67,8 +67,8 @@ export class PartitionCluster extends ActorCluster {
   rooms = defineRooms(12);
   caller!: ClusterClient;
 
-  static async start(seed: string, count = 12): Promise<PartitionCluster> {
-    const sim = new PartitionCluster(seed);
+  static async start(seed: string, count = 12, { options = {}, latencyMs = 0 } = {}): Promise<PartitionCluster> {
+    const sim = new PartitionCluster(seed, options, undefined, { latencyMs });
     sim.count = count;
     sim.rooms = defineRooms(count);
     await sim.begin(1, [sim.implementation('none', {})]);
