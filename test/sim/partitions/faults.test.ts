@@ -115,6 +115,20 @@ describe('partitions under faults', () => {
     });
   }
 
+  it('get slots while many calls wait for another one that is being opened', async () => {
+    const sim = await PartitionCluster.start('waiting calls', 2, { latencyMs: 0.5 });
+    sim.roomWorker('w1', { onOpen: ({ number }) => sim.sleep(number === 0 ? 3_000 : 0) });
+    await sim.until(() => sim.open().has(1));
+    const waiting = Promise.all(Array.from({ length: 400 }, () => sim.at(0).limited(0)));
+    await sim.pass(1_000);
+    const stop = steadily(sim, 2, () => sim.at(1).limited(10));
+    await sim.pass(1_000);
+    const { failures, longestMs } = await stop();
+    expect(failures).to.deep.equal([]);
+    expect(longestMs).to.be.below(200);
+    expect(await sim.run(waiting)).to.have.length(400);
+  });
+
   it('are tried again after a backoff whose timer has fired early', async () => {
     const sim = await PartitionCluster.start('early timer', 1);
     const worker = sim.roomWorker('w1', { onOpen: () => sim.events.length === 1 && Promise.reject(new Error('no')) });

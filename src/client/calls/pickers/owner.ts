@@ -25,6 +25,8 @@ export class OwnerPicker extends Picker {
   readonly mode = 'owner';
   /** The owners by shard. */
   private readonly owners: (NodeId | undefined)[];
+  /** When a call to each partition last had to pause after a redirect. */
+  private readonly heldBackAtMs: number[];
   private readonly shard: number;
   /** When the search for the owner ends. */
   private endMs: number;
@@ -34,17 +36,22 @@ export class OwnerPicker extends Picker {
   /** A draining worker that has rejected the call. Asking it again would risk a call in flight when it closes. */
   private avoided: RemoteWorker | undefined;
   private lastWait: OwnerSlot | undefined;
+  /** The last redirect after which the call had to wait for its partition. */
+  private heldBackBy: RpcError | undefined;
 
   constructor(call: CallView) {
     super(call);
     const sharding = shardingOf(call.method.definition);
     this.owners = sharding === undefined ? [] : call.env.shardOwners.getOrInsert(sharding, []);
+    this.heldBackAtMs = HELD_BACK_AT_MS.getOrInsert(this.owners, []);
     this.shard = shardIn(call.options);
     this.endMs = endOfSearch(call);
   }
 
   pick(route: WorkerRoute<RemoteWorker>): Step {
     const { env, options } = this.call;
+    const pause = this.skipAttempt();
+    if (pause !== undefined) return pause;
     const worker = this.pickWorker(route);
     if (worker !== undefined) {
       this.owners[this.shard] = worker.record.id;
@@ -65,8 +72,12 @@ export class OwnerPicker extends Picker {
     this.owners[this.shard] = this.target;
     this.misses += 1;
     const owner = this.misses <= 2 && call.env.clock.nowMs() < this.endMs ? this.usableOwner() : undefined;
-    const timeoutError = (): RpcError => redirectTimeout(error, !Number.isFinite(call.deadlineMs));
-    return owner === undefined ? (this.pause(error, timeoutError) ?? timeoutError()) : this.withSlot(owner);
+    if (owner !== undefined) return this.withSlot(owner);
+    if (error.reason === 'PARTITION_MOVED') {
+      this.heldBackBy = error;
+      this.heldBackAtMs[this.shard] = call.env.clock.nowMs();
+    }
+    return this.pause(error, () => this.timeoutError(error)) ?? this.timeoutError(error);
   }
 
   /** Continues after a worker has rejected the call because its method has no free slot. */
@@ -93,6 +104,22 @@ export class OwnerPicker extends Picker {
   /** Only the owner can serve the call. */
   override allowsExtraAttempt(): boolean {
     return false;
+  }
+
+  /**
+   * Pauses again if the partition has just rejected another call. Otherwise the attempts of many waiting calls would load the
+   * workers, and take the slots from the calls to open partitions.
+   */
+  private skipAttempt(): Step | undefined {
+    const { heldBackBy } = this;
+    const agoMs = this.call.env.clock.nowMs() - (this.heldBackAtMs[this.shard] ?? 0);
+    if (heldBackBy === undefined || agoMs >= QUIET_MS) return undefined;
+    this.misses += 1;
+    return this.pause(heldBackBy, () => this.timeoutError(heldBackBy));
+  }
+
+  private timeoutError(redirect: RpcError): RpcError {
+    return redirectTimeout(redirect, !Number.isFinite(this.call.deadlineMs));
   }
 
   /** A draining or unready worker grants no slots, but may still own partitions. */
@@ -180,3 +207,7 @@ function isResponsive({ standing, connection }: RemoteWorker): boolean {
 }
 
 const BACKOFF = { baseMs: 2, maxMs: 200 };
+/** How long the rejection of one call stands for the other waiting calls of its partition. */
+const QUIET_MS = 20;
+/** By a client's list of owners. */
+const HELD_BACK_AT_MS = new WeakMap<object, number[]>();
