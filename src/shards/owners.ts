@@ -48,7 +48,7 @@ export class Owners<Fields = unknown> {
    */
   apply(key: string, entry: MetadataEntry | undefined): number | undefined {
     const name = key.slice(this.prefix.length);
-    const [kind, digits] = name.split('/');
+    const [, kind, digits] = /^(\w+)\/(\d+)(?:\/|$)/.exec(name) ?? [];
     const number = Number(digits);
     const record = entry && recordOf<Fields>(entry);
     if (kind === 'members') update(this.members, number, record);

@@ -161,6 +161,16 @@ describe('partitions under faults', () => {
     expect(sim.counts()).to.deep.equal({ w1: 1 });
   });
 
+  it('ignore a key that names no partition', async () => {
+    const sim = await PartitionCluster.start('stray key', 2);
+    await sim.add('w1');
+    for (const name of ['states/-1/5', 'states/0.5/5', 'shards/']) {
+      await sim.run(sim.operator.metadata.put(`flotilla/partitions/rooms/owners/${name}`, { json: { format: 1 } }));
+    }
+    await sim.pass(1_000);
+    expect(sim.events.filter(({ type }) => type === 'closing')).to.deep.equal([]);
+  });
+
   it('close the result of an open that has come too late', async () => {
     const sim = await PartitionCluster.start('late', 1);
     sim.roomWorker('w1', { onOpen: () => (sim.events.length === 1 ? sim.sleep(3_000) : 0), hookTimeoutMs: 1_000 });
