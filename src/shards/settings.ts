@@ -18,7 +18,7 @@ export interface ShardSettings {
 }
 
 /** The default, minimum and maximum of an option. */
-export type NumberRange = readonly [usual: number, min: number, max: number];
+type NumberRange = readonly [usual: number, min: number, max: number];
 
 /**
  * @param title names the service in errors
