@@ -17,7 +17,7 @@ import {
 import { isSameService, noWorker } from '../balancing/no-worker.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import type { CallEnvironment } from './environment.js';
-import { recordFailure, recordSuccess } from './outcomes.js';
+import { recordFailure, recordSuccess, withClosedChannel } from './outcomes.js';
 import { type Gathering, type Outcome, type Scatter, scatterOf, TargetCalls } from './scatter.js';
 
 /** The entry of one worker in the result of `client.all` or `callAllWorkers`: a value or an error. */
@@ -130,7 +130,7 @@ function callOne(
       },
       reject: (error) => {
         recordFailure(env, method, worker, error);
-        reject(error);
+        reject(env.closed ? error : withClosedChannel(error, worker));
       },
     });
   });

@@ -27,6 +27,7 @@ import type { CallEnvironment } from './environment.js';
 import { Interruption } from './interruption.js';
 import { LostWorkers } from './lost-workers.js';
 import { shardedError } from './named-worker.js';
+import { withClosedChannel } from './outcomes.js';
 import { BalancedPicker } from './pickers/balanced.js';
 import { knownOwner, OwnerPicker } from './pickers/owner.js';
 import type { CallView, Picker, Step } from './pickers/picker.js';
@@ -334,8 +335,7 @@ export class CallLoop implements CallView {
   }
 
   /**
-   * Makes an error that concerns only one worker retryable. While the client is open, `CLOSED` means that the channel to that
-   * worker was closed. A denied worker is listed until its lease expires.
+   * Makes an error that concerns only one worker retryable. A denied worker is listed until its lease expires.
    */
   errorOf(thrown: RpcError, worker: RemoteWorker): RpcError {
     const { record } = worker;
@@ -344,9 +344,7 @@ export class CallLoop implements CallView {
     if (isDenied && this.route().workers.some((other) => other !== worker && other.connection !== 'unavailable')) {
       return RpcError.of('CONNECT_FAILED', thrown.message, { cause: thrown, maybeExecuted: thrown.maybeExecuted });
     }
-    if (thrown.reason !== 'CLOSED' || this.env.closed) return thrown;
-    const reason = thrown.maybeExecuted ? 'CONNECTION_LOST' : 'NOT_CONNECTED';
-    return RpcError.of(reason, `the connection to worker ${record.id} was closed`, { cause: thrown });
+    return this.env.closed ? thrown : withClosedChannel(thrown, worker);
   }
 }
 

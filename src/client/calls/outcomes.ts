@@ -1,5 +1,5 @@
 /** What the outcome of an attempt says about its worker. */
-import { REASONS, type RpcError, SERVER_FAULTS } from '../../base/index.js';
+import { REASONS, RpcError, SERVER_FAULTS } from '../../base/index.js';
 import { isQueueTimeout, isShed, lossBehind, type MethodRef, unreadyReasonOf } from '../../rpc/index.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import { isAnswer } from '../workers/worker-probe.js';
@@ -44,6 +44,13 @@ export function recordFailure(
     if (isServerError(error)) load?.onFailure(worker);
   }
   if (error.reason === 'DRAINING') worker.setUnready(unreadyReasonOf(error) ?? worker.unready);
+}
+
+/** While the client is open, `CLOSED` means that the channel to one worker was closed. */
+export function withClosedChannel(error: RpcError, { record }: RemoteWorker): RpcError {
+  if (error.reason !== 'CLOSED') return error;
+  const reason = error.maybeExecuted ? 'CONNECTION_LOST' : 'NOT_CONNECTED';
+  return RpcError.of(reason, `the connection to worker ${record.id} was closed`, { cause: error });
 }
 
 /** Whether a handler has rejected a call with an error that does not blame the request, such as a full disk. */

@@ -71,6 +71,15 @@ describe('client.all', () => {
     expect(summary(results)).to.deep.equal(['w1 DEADLINE', 'w2 done', 'w3 DEADLINE']);
   });
 
+  it('reports a lost connection, and not a closed client, if a worker is replaced during its call', async () => {
+    const { cluster, all, workers } = await start();
+    const results = all.wait({ w1: 20_000 });
+    await cluster.pass(100);
+    cluster.crash(workers[0]!);
+    cluster.worker('w1');
+    expect(summary(await cluster.run(results))).to.deep.equal(['w1 CONNECTION_LOST', 'w2 done', 'w3 done']);
+  });
+
   it('keeps its budget while an interceptor waits', async () => {
     const { cluster } = await start();
     const client = cluster.client('c2', 1, [() => () => new Promise(() => undefined)]);
