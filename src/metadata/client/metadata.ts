@@ -4,6 +4,7 @@ import {
   eitherSignal,
   type Logger,
   linkSignals,
+  operationError,
   processHealth,
   type Random,
 } from '../../base/index.js';
@@ -284,6 +285,8 @@ export class Metadata implements MetadataApi, AsyncDisposable {
 
   /** Loads a local copy of the keys with a prefix. `timeoutMs` applies to each page, and `signal` only to the first load. */
   async mirror(prefix: string, options: MetadataCallOptions = {}): Promise<MetadataMirror> {
+    if (typeof prefix !== 'string')
+      throw operationError('KV_INVALID', "mirror takes a prefix as a string, such as 'config/'");
     const { timeoutMs, signal: opening } = READ_OPTIONS.read(options);
     // Like a lease, it outlives the call that has created it.
     const store = new Metadata(this.deps, { store: this, call: undefined });
