@@ -209,7 +209,10 @@ tests:
       - { series: 'flotilla_partition_opens_total{partitioned_service="failing",outcome="succeeded"}', values: "3x10" }
       - { series: 'flotilla_partitions_open{partitioned_service="stopped"}', values: "4x3 stale" }
       - { series: 'flotilla_partitions_unavailable{partitioned_service="stopped"}', values: "0x3 stale" }
-      - { series: 'flotilla_partition_opens_total{partitioned_service="stopped",outcome="succeeded"}', values: "4x3 stale" }
+      - {
+          series: 'flotilla_partition_opens_total{partitioned_service="stopped",outcome="succeeded"}',
+          values: "4x3 stale",
+        }
     alert_rule_test:
       - { eval_time: 1m, alertname: FlotillaPartitionsUnavailable }
       - eval_time: 10m
