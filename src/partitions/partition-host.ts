@@ -11,7 +11,7 @@ import { OpenFailures } from './open-failures.js';
 import type { Partition } from './partition.js';
 import { type MembershipHome, PartitionMembership } from './partition-membership.js';
 import type { PartitionCall } from './running-calls.js';
-import { isOpen, statesOf } from './states.js';
+import { isOpen, stateName, statesOf } from './states.js';
 import { countMismatch } from './stored-count.js';
 
 /** One partitioned service on one worker. It admits calls to their partitions, and times the steps of a drain. */
@@ -51,6 +51,13 @@ export class PartitionHost extends ShardAttachment<PartitionMembership, Partitio
       throw error;
     }
     this.countChecked.resolve();
+  }
+
+  /** A rolling deploy must not continue while this worker has yet to show that it can open a partition. */
+  notReady(): string | undefined {
+    const isBackingOff = this.failures.byPartition.values().some(({ mayReturn }) => !mayReturn);
+    const isUnproven = this.opens.succeeded === 0 && (isBackingOff || this.membership?.partitions[0] !== undefined);
+    return isUnproven ? `the worker has not opened a partition of ${this.settings.name} yet` : this.rejection?.message;
   }
 
   metrics(): Metric[] {
@@ -107,8 +114,8 @@ export class PartitionHost extends ShardAttachment<PartitionMembership, Partitio
     const partition = address?.count === this.settings.count ? membership?.shards[address.number] : undefined;
     // The last worker keeps its partitions only for the calls that draining workers still have to finish.
     const isServed = membership?.isLast !== true || unobserved(context.peer).role === 'worker';
-    if (isServed && partition?.opened !== undefined && partition.isHeld && partition.calls.accepts(call))
-      return partition;
+    const isOpenHere = partition?.opened !== undefined && partition.isHeld;
+    if (isServed && isOpenHere && partition.calls.accepts(call, membership?.isHandingOver === true)) return partition;
     throw asRejection(this.rejectionOf(context.method, address));
   }
 
@@ -134,13 +141,15 @@ export class PartitionHost extends ShardAttachment<PartitionMembership, Partitio
   /** The text of an exception stays in the cluster, as that of a handler does. */
   protected override locate(number: number): ShardLocation {
     const { membership, worker } = this;
-    const partition = membership?.shards[number];
-    if (partition?.isHeld === true && partition.opened === undefined)
-      return { where: `is being opened by worker ${worker.id}` };
+    const location = super.locate(number);
+    const claim = membership?.lease.isHeld === true ? membership.owners.claims.get(number) : undefined;
+    if (claim !== undefined && membership?.owners.notes.has(stateName(number, claim.lease)) === false) {
+      return { ...location, where: `is being opened by worker ${claim.worker}` };
+    }
     if (this.failures.byPartition.get(number)?.mayRetry === false && membership?.owners.claims.has(number) === false) {
       return { where: `could not be opened; the log of worker ${worker.id} has the cause` };
     }
-    return super.locate(number);
+    return location;
   }
 }
 

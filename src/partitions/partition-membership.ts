@@ -34,6 +34,11 @@ export class PartitionMembership extends Membership<Partition, PartitionFields> 
     return this.shards.filter((partition) => partition !== undefined);
   }
 
+  /** Whether the worker is draining, and others take its partitions. */
+  get isHandingOver(): boolean {
+    return this.isLeaving && !this.isLast;
+  }
+
   /** Whether the worker is draining, and no other takes partitions. */
   get isLast(): boolean {
     return this.isLeaving && this.owners.members.size === 0;

@@ -87,7 +87,10 @@ function nextMoves(ranked: readonly number[], owned: Owned, divided: readonly Pa
   givers.sort((a, b) => Number(shares.has(a)) - Number(shares.has(b)) || a - b);
   const surplus = givers.flatMap((giver) => surplusOf(owned.get(giver) ?? [], shares.get(giver) ?? 0));
   const unavailableCount = divided.filter((state) => !isOpen(state)).length;
-  const open = surplus.filter(isOpen).slice(0, Math.max(0, UNAVAILABLE_MAX - unavailableCount));
+  // A worker that has opened nothing yet may be unable to, so it gets only one partition to begin with.
+  const isUnproven = (member: number): boolean => shares.get(member) !== 0 && !owned.get(member)?.some(isOpen);
+  const unavailableMax = ranked.some(isUnproven) ? 1 : UNAVAILABLE_MAX;
+  const open = surplus.filter(isOpen).slice(0, Math.max(0, unavailableMax - unavailableCount));
   return [...surplus.filter((state) => !isOpen(state)), ...open].map(({ number }) => number);
 }
 

@@ -13,6 +13,7 @@ export interface PartitionCall {
 
 /** The partition of a {@link RunningCalls}. */
 export interface CallsOwner {
+  readonly number: number;
   /** Called when a move has nothing more to wait for. */
   close(): void;
   /** Called when {@link RunningCalls.isBusy} has changed. */
@@ -58,12 +59,16 @@ export class RunningCalls {
     return this.phase === 'postponed';
   }
 
-  /** Whether a call runs here, instead of waiting for the next owner. */
-  accepts(call: PartitionCall): boolean {
+  /**
+   * Whether a call runs here, instead of waiting for the next owner.
+   *
+   * @param mustMoveSoon whether the worker is draining, so that a new stream might not have the time to end
+   */
+  accepts(call: PartitionCall, mustMoveSoon: boolean): boolean {
     switch (this.phase) {
       case 'serving':
       case 'postponed':
-        return true;
+        return !mustMoveSoon || !call.isStream || call.isResumable || depthOf(call) > 0;
       case 'leaving':
         return !call.isStream || call.isResumable || this.mayBeAwaited(call);
       case 'finishing':
@@ -107,7 +112,10 @@ export class RunningCalls {
   }
 
   stopStreams(error: RpcError): void {
-    for (const { context, isStream } of this.running) if (isStream) callOf(context)?.stop?.(error);
+    const streams = [...this.running].filter(({ isStream }) => isStream);
+    if (streams.length > 0)
+      this.log('warn', 'the streams of a partition are cut, because the drain is about to time out', streams);
+    for (const { context } of streams) callOf(context)?.stop?.(error);
   }
 
   /** Fails the calls that are still running, and accepts no more. Resolves when their handlers have ended. */
@@ -152,8 +160,14 @@ export class RunningCalls {
   }
 
   private postpone(): void {
+    this.log('info', 'a partition does not move yet, because its calls have outlasted moveWaitMs', this.awaited);
     this.phase = 'postponed';
     this.owner.onBusyChange();
+  }
+
+  private log(level: 'info' | 'warn', message: string, calls: Iterable<PartitionCall>): void {
+    const methods = new Set([...calls].map(({ context }) => context.method));
+    this.worker.logger[level]({ partition: this.owner.number, methods: [...methods] }, message);
   }
 
   /** A handler that ignores the end of its call must not hold the partition for ever. */

@@ -116,7 +116,7 @@ export abstract class ShardAttachment<Own extends Membership, Settings extends S
     let rejection: RpcError | undefined;
     const isDenied = error instanceof RpcError && error.reason === 'FORBIDDEN';
     if (isDenied) {
-      message = `worker ${this.worker.id} lacks the permissions for the ${subject} of ${name}; run \`${grantCommand(permissions)}\``;
+      message = `worker ${this.worker.id} lacks the permissions for the ${subject} of ${name}; run \`${grantCommand(permissions)}\`, and the same for each rule that names workers more narrowly`;
     }
     // The next membership replaces a lost watch or lease.
     const isLoss = error instanceof RpcError && ['KV_COMPACTED', 'KV_LEASE_UNKNOWN'].includes(error.reason);

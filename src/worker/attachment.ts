@@ -53,6 +53,8 @@ export interface Attachment {
   readonly verified?: Promise<unknown>;
   /** `Worker.start` waits for it after the first registration, for at most 2 s. It must not reject. */
   ready?(): Promise<void>;
+  /** Why `/readyz` should fail, although the worker takes work. @internal */
+  notReady?(): string | undefined;
   /** Called when `WorkerHost.unready` has changed. @internal */
   onReadinessChange?(): void;
   /** Called before any attachment drains. It must settle within `timeoutMs`. @internal */

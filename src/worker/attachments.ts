@@ -36,6 +36,10 @@ export class Attachments {
     return this.all.flatMap((attachment) => attachment.metrics?.() ?? []);
   }
 
+  notReady(): string | undefined {
+    return this.all.map((attachment) => attachment.notReady?.()).find((reason) => reason !== undefined);
+  }
+
   start(): void {
     for (const attachment of this.all) attachment.start();
   }

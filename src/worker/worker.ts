@@ -321,7 +321,7 @@ export class Worker implements AsyncDisposable {
   /** Returns a short reason why the worker is not ready, or `undefined` if it is. `/readyz` serves it. */
   notReady(): string | undefined {
     if (this.server.draining) return 'draining';
-    const problem = this.unready ?? this.pools?.stuck();
+    const problem = this.unready ?? this.pools?.stuck() ?? this.attachments.notReady();
     if (problem !== undefined) return problem;
     if (!this.registered) return 'the worker is not registered with a director';
     return certificateProblem(this.runtime);

@@ -112,12 +112,14 @@ describe('a call to a partition', () => {
     const other = new PartitionCluster('permissions');
     await other.begin(1, [implement(defineService('none', { run: unary() }), { run: () => 0 })]);
     other.caller = other.client('caller');
-    other.roomWorker('w1');
+    const worker = other.roomWorker('w1');
     await other.pass(1_000);
+    expect(worker.notReady()).to.include('flotilla access grant');
     const { message } = await other.run(errorOf(other.at(0).where(0)));
     const [, words = ''] = /flotilla access grant 'worker:\*' (.*)`/.exec(message) ?? [];
     await other.run(other.operator.admin.setAccess('worker:*', words.replaceAll("'", '').split(' ')));
     await other.settle('w1');
+    expect(worker.notReady()).to.equal(undefined);
     expect(await other.run(other.at(0).gather(0))).to.have.length(12);
   });
 });

@@ -80,13 +80,16 @@ describe('partitions under faults', () => {
       const sim = await PartitionCluster.start(fault);
       await sim.add('w1', 'w2');
       const stop = steadily(sim, 12, (lane) => sim.at(lane).where(0), 500);
-      sim.roomWorker('bad', { onOpen, hookTimeoutMs: 2_000 });
+      const bad = sim.roomWorker('bad', { onOpen, hookTimeoutMs: 2_000 });
+      await sim.pass(400);
+      expect(sim.opensSince(0).filter(({ worker }) => worker === 'bad')).to.have.length(1);
+      expect(bad.notReady()).to.equal('the worker has not opened a partition of rooms yet');
       await sim.pass(120_000);
       const { failures, longestMs } = await stop();
       expect(failures).to.deep.equal([]);
       expect(longestMs).to.be.below(3_000);
       const attempts = sim.opensSince(0).filter(({ worker }) => worker === 'bad');
-      expect(attempts.length).to.be.within(8, 60);
+      expect(attempts.length).to.be.within(3, 15);
     });
 
     it(`are balanced although one partition's open ${fault} everywhere, which is retried with a backoff`, async () => {

@@ -162,6 +162,16 @@ describe('partitions that move', () => {
     expectOrderly(sim);
   });
 
+  it('begin no stream during a drain that its timeout would cut', async () => {
+    const sim = await PartitionCluster.start('late streams', 40);
+    const [first] = await sim.add('w1', 'w2');
+    const stop = steadily(sim, 40, (lane) => Array.fromAsync(sim.at(lane).ticks(45 + (lane % 10))));
+    await sim.pass(1_000);
+    expect(await sim.run(first!.drain())).to.equal(true);
+    expect((await stop()).failures).to.deep.equal([]);
+    expectOrderly(sim);
+  });
+
   it('cut an endless stream in time to close before the drain times out', async () => {
     const sim = await PartitionCluster.start('cut', 2);
     const [first] = await sim.add('w1', 'w2');
