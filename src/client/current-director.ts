@@ -28,6 +28,8 @@ export class CurrentDirector implements DirectorCaller {
   private readonly env: Pick<CallEnvironment, 'clock' | 'random' | 'waiting'>;
   private readonly slots = new KeyedSemaphore(LEADER_CALLS_MAX);
   private leaderHeardMs = Number.NEGATIVE_INFINITY;
+  /** When a call for the leader last ran out of time. */
+  private leaderMissedMs = Number.NEGATIVE_INFINITY;
   /** Shared by all calls, because an interceptor may repeat a submit in another call. */
   private lastCopy = 0;
   /** The director that has received the latest call for the leader. */
@@ -52,8 +54,8 @@ export class CurrentDirector implements DirectorCaller {
    * false, and fails with `NO_LEADER` at its timeout. A burst waits here, so that it leaves the director's slots to other calls.
    *
    * Without `timeoutMs`, an attempt may outlast that time, because a large message needs long on a slow link. It still ends if
-   * its director is silent or no longer leads. Once the call may have been executed, its copies get no such extension: the
-   * leader recognises them only for as long as it must keep a job.
+   * its director is silent, or the leader commits nothing. Once the call may have been executed, its copies get no such
+   * extension: the leader recognises them only for as long as it must keep a job.
    */
   async leader(method: MethodRef, input: unknown, given: CallOptions): Promise<unknown> {
     const { timeoutMs = LEADER_WAIT_MS, idempotent = true, context } = given;
@@ -81,6 +83,9 @@ export class CurrentDirector implements DirectorCaller {
       });
       this.leaderHeardMs = this.env.clock.nowMs();
       return reply;
+    } catch (error) {
+      if (RpcError.from(error).reason === 'NO_LEADER') this.leaderMissedMs = this.env.clock.nowMs();
+      throw error;
     } finally {
       this.slots.release(method.name);
     }
@@ -153,19 +158,18 @@ export class CurrentDirector implements DirectorCaller {
   }
 
   /**
-   * Waits for as long as the leader answers the calls ahead, or they are in flight to a director that has a leader.
+   * Waits for as long as the leader answers the calls ahead, or they are in flight to a usable director and none times out.
    *
    * @throws RpcError `NO_LEADER`, `CANCELLED_BY_CALLER`
    */
   private async waitForSlot(name: string, timeoutMs: number, signal: AbortSource | undefined): Promise<void> {
     const { clock } = this.env;
     const acquired = this.slots.acquire(name);
+    const startMs = clock.nowMs();
+    const isSending = (): boolean => this.busyRelay !== undefined && this.leaderMissedMs < startMs;
     do {
       if (await waitAtMost(clock, timeoutMs, acquired, signal)) return;
-    } while (
-      signal?.aborted !== true &&
-      (clock.nowMs() - this.leaderHeardMs < timeoutMs || this.busyRelay !== undefined)
-    );
+    } while (signal?.aborted !== true && (clock.nowMs() - this.leaderHeardMs < timeoutMs || isSending()));
     void acquired.then(() => this.slots.release(name));
     const message = 'the call was still waiting for the leader to answer earlier ones';
     if (signal?.aborted === true) throw setOrigin(abortError(signal, false).copy({}, message), 'cluster');

@@ -18,6 +18,8 @@ export interface DirectorJobsDependencies extends BrokerDependencies {
   readonly calls: DirectorCalls;
 }
 
+type RequestContext = Pick<CallContext, 'signal'> & Partial<CallContext>;
+
 /** A director's durable jobs. The leader runs the broker once the cluster has had a job, and the others forward to it. */
 export class DirectorJobs {
   readonly service: Implementation;
@@ -59,7 +61,7 @@ export class DirectorJobs {
   }
 
   /** Answers a request, wherever the leader is. */
-  async request(request: JobRequest, context?: Pick<CallContext, 'signal'> & Partial<CallContext>): Promise<unknown> {
+  async request(request: JobRequest, context?: RequestContext): Promise<unknown> {
     const { metadata, calls, node } = this.deps;
     const { leader = node } = metadata.group.leadership;
     if (leader === node) return await this.serve(request, context);
@@ -91,10 +93,11 @@ export class DirectorJobs {
     this.stop();
   }
 
-  private async serve(request: JobRequest, context: Pick<CallContext, 'signal'> | undefined): Promise<unknown> {
+  private async serve(request: JobRequest, context: RequestContext | undefined): Promise<unknown> {
     const { metadata, access } = this.deps;
     const { operation, peer } = request;
     let mayHaveWritten = false;
+    const timer = this.stopWhenStalled(context);
     try {
       if (!metadata.group.leadership.isLeading || access.may(peer, 'administer') === undefined) {
         throw RpcError.of('NO_LEADER', 'the directors have no leader');
@@ -119,7 +122,26 @@ export class DirectorJobs {
       // A transient error describes only the broker's last step. For example, a write is committed, and then the leader
       // is deposed before it can confirm its reply.
       throw mayHaveWritten && isTransient(error) ? error.asMaybeExecuted() : error;
+    } finally {
+      timer?.cancel();
     }
+  }
+
+  /** A request's long timeout is meant for slow links. So it is answered early if the store commits nothing at all. */
+  private stopWhenStalled(context: RequestContext | undefined): Pick<Timer, 'cancel'> | undefined {
+    if ((context?.remainingMs?.() ?? 0) <= STALL_MS) return undefined;
+    const { clock, metadata } = this.deps;
+    let timer: Timer;
+    const watch = (): void => {
+      const { revision } = metadata.machine;
+      const check = (): void => {
+        if (metadata.machine.revision !== revision) watch();
+        else callOf(context as CallContext)?.stop?.(RpcError.of('DEADLINE', 'the directors commit nothing'));
+      };
+      timer = clock.setTimer(STALL_MS, check, { unref: true });
+    };
+    watch();
+    return { cancel: () => timer.cancel() };
   }
 
   private open(): Promise<JobBroker> {
@@ -178,5 +200,7 @@ let loading: Promise<{ readonly JobBroker: typeof JobBroker }> | undefined;
 const FORWARD = methodRef(JobService, 'forward');
 const FORWARD_WORK = methodRef(JobService, 'forwardWork');
 const TIMEOUT_MS = 10_000;
+/** As long as a client waits for a leader. */
+const STALL_MS = 20_000;
 const LOADING_HOLD_MS = 1_000;
 const RESTART_MS = 1_000;

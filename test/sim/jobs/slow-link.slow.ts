@@ -62,8 +62,10 @@ describe('a submit that needs more than 20 s on a slow link', () => {
   });
 
   it('does not fail the submits that wait behind it', async () => {
-    const { work, run, cluster } = await behindSlowLink();
+    const { work, run, cluster, directors } = await behindSlowLink();
     const replicated = pause(cluster.clock, 25_000);
+    // The log is slow, but makes progress.
+    cluster.clock.setTimer(15_000, () => void directors[0]!.metadata.put('key', 'earlier'));
     JobBroker.prototype.handle = async function (...request) {
       await replicated;
       return await handle.apply(this, request);
