@@ -1,4 +1,5 @@
 import { totalmem } from 'node:os';
+import { constants, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { resourceLimits } from 'node:worker_threads';
 import { cgroupMemoryBytes } from './cgroup.js';
@@ -20,12 +21,28 @@ export function heapBytesMax(): number {
  * The heap for long-lived objects. A configured size is preferred to V8's limit, which adds a young generation of up to 192 MiB
  * however small that size is.
  */
-export function systemHeap(): { readonly bytesMax: number; usedBytes(): number; survivedBytes(): number } {
+export function systemHeap(): { readonly bytesMax: number } & Record<
+  'usedBytes' | 'survivedBytes' | 'collectedBytes',
+  () => number
+> {
   const flags = [process.env.NODE_OPTIONS, ...process.execArgv].join(' ');
   const oldMiB = /.*--max.old.space.size=([1-9]\d*)/.exec(flags)?.[1] ?? resourceLimits.maxOldGenerationSizeMb;
   const bytesMax = oldMiB === undefined ? heapBytesMax() : Number(oldMiB) * 2 ** 20;
-  return { bytesMax, usedBytes: () => getHeapStatistics().used_heap_size, survivedBytes: oldGenerationBytes };
+  collections.observe({ type: 'gc' });
+  return {
+    bytesMax,
+    usedBytes: () => getHeapStatistics().used_heap_size,
+    survivedBytes: oldGenerationBytes,
+    collectedBytes: () => collectedBytes,
+  };
 }
+
+const collections = new PerformanceObserver((list) => {
+  const kinds = list.getEntries().map((entry) => Reflect.get(entry, 'detail').kind);
+  if (kinds.includes(constants.NODE_PERFORMANCE_GC_MAJOR)) collectedBytes = oldGenerationBytes();
+});
+/** The size of the old generation after the last full collection. */
+let collectedBytes = 0;
 
 function oldGenerationBytes(): number {
   return getHeapSpaceStatistics()

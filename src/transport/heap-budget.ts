@@ -42,9 +42,7 @@ export class HeapBudget {
     this.unmeasuredBytes += bytes;
     if (this.unmeasuredBytes >= MEASURED_BYTES) this.measure();
     const exceedsReserve = this.keptBytes > this.reserveBytes;
-    // Without this discount, all streams would fail before V8 has noticed that the first failures have made room.
-    const liveBytes = this.survivedBytes - Math.min(this.garbageBytes, this.reserveBytes);
-    if (exceedsReserve && liveBytes > this.limitFor(this.received.of(fingerprint))) return false;
+    if (exceedsReserve && this.estimateLiveBytes() > this.limitFor(this.received.of(fingerprint))) return false;
     this.receivedBytes += bytes;
     this.received.add(fingerprint, bytes);
     return true;
@@ -68,6 +66,14 @@ export class HeapBudget {
     this.unmeasuredBytes = 0;
   }
 
+  private estimateLiveBytes(): number {
+    // Without this discount, all streams would fail before V8 has noticed that the first failures have made room.
+    const survivedBytes = this.survivedBytes - Math.min(this.garbageBytes, this.reserveBytes);
+    // The growth since the last full collection may be garbage, such as the replaced entries of a cache. But V8 collects before
+    // garbage fills half of the free heap.
+    return Math.min(survivedBytes, Math.max(this.heap.collectedBytes(), 2 * survivedBytes - this.bytesMax));
+  }
+
   private limitFor(ownBytes: number): number {
     return this.bytesMax - this.reserveBytes - Math.min(ownBytes, this.reserveBytes);
   }
@@ -80,9 +86,16 @@ export interface Heap {
   usedBytes(): number;
   /** What has survived a collection. It includes the objects that have died since the last full collection. */
   survivedBytes(): number;
+  /** What the last full collection has left. */
+  collectedBytes(): number;
 }
 
-const UNLIMITED: Heap = { bytesMax: Number.POSITIVE_INFINITY, usedBytes: () => 0, survivedBytes: () => 0 };
+const UNLIMITED: Heap = {
+  bytesMax: Number.POSITIVE_INFINITY,
+  usedBytes: () => 0,
+  survivedBytes: () => 0,
+  collectedBytes: () => 0,
+};
 const RESERVE_SHARE = 1 / 8;
 /** V8's figures are read once for this much of received messages, which makes their cost negligible. */
 const MEASURED_BYTES = 2 ** 20;

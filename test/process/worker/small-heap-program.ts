@@ -10,6 +10,8 @@ export const Holder = defineService('holder', {
   /** Both return the number of messages. */
   collect: clientStream<Sized, number>(),
   drop: clientStream<Sized, number>(),
+  /** Replies to each message, and meanwhile replaces the entries of a cache that takes 140 MB. */
+  refresh: bidiStream<Sized, number>(),
   /** The number of `keep` handlers that have started. */
   kept: unary<void, number>(),
   proceed: unary<void, void>(),
@@ -37,6 +39,15 @@ if (process.argv[2] === 'serve') {
       let count = 0;
       for await (const _ of messages) count += 1;
       return count;
+    },
+    async *refresh(messages) {
+      const entry = () => Array.from({ length: 16_000 }, () => ({}));
+      const cache = Array.from({ length: 140 }, entry);
+      let count = 0;
+      for await (const _ of messages) {
+        if (count % 4 === 0) cache[(count / 4) % cache.length] = entry();
+        yield ++count;
+      }
     },
     kept: () => kept,
     proceed: () => proceeding.resolve(),

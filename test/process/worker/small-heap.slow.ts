@@ -46,6 +46,19 @@ describe('a worker with a heap of 256 MiB', () => {
     expect(new Set(await Promise.all(uploads))).to.deep.equal(new Set([10, 'OVERLOADED']));
     expect(await holder.drop(Array(1_024).fill(ROWS))).to.equal(1_024);
   });
+
+  it('reads a long stream while a large cache and its garbage fill the heap', async () => {
+    let answered = 0;
+    async function* messages(): AsyncGenerator<object[]> {
+      for (let sent = 0; sent < 1_200; sent += 1) {
+        // A backlog would count against the heap.
+        if (sent % 8 === 0) await until(() => answered === sent);
+        yield ROWS.slice(0, 4_000);
+      }
+    }
+    for await (const count of client.service(Holder).refresh(messages())) answered = count;
+    expect(answered).to.equal(1_200);
+  });
 });
 
 describe('a worker with a heap of 64 MiB', () => {

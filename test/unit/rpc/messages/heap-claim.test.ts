@@ -55,7 +55,12 @@ describe('a heap of 800 bytes', () => {
   ] as const) {
     it(name, () => {
       let used = 0;
-      const budget = new HeapBudget({ bytesMax: 800, usedBytes: () => used, survivedBytes: () => 0 });
+      const budget = new HeapBudget({
+        bytesMax: 800,
+        usedBytes: () => used,
+        survivedBytes: () => 0,
+        collectedBytes: () => 0,
+      });
       budget.hold('holder', heldBytes + 1_000);
       budget.hold('holder', -1_000);
       used = usedBytes;
@@ -67,6 +72,7 @@ describe('a heap of 800 bytes', () => {
 describe('the messages that handlers have received, in a heap of 80 MiB', () => {
   const MiB = 2 ** 20;
   let survivedMiB: number;
+  let collectedMiB: number | undefined;
   let measurements: number;
   let budget: HeapBudget;
   const claim = (peer = 'peer') => new HeapClaim(budget, peer, () => new Error('full'));
@@ -86,12 +92,14 @@ describe('the messages that handlers have received, in a heap of 80 MiB', () => 
 
   beforeEach(() => {
     survivedMiB = 20;
+    collectedMiB = undefined;
     measurements = 0;
     const survivedBytes = (): number => {
       measurements += 1;
       return survivedMiB * MiB;
     };
-    budget = new HeapBudget({ bytesMax: 80 * MiB, usedBytes: () => 80 * MiB, survivedBytes });
+    const collectedBytes = (): number => (collectedMiB ?? survivedMiB) * MiB;
+    budget = new HeapBudget({ bytesMax: 80 * MiB, usedBytes: () => 80 * MiB, survivedBytes, collectedBytes });
   });
 
   for (const [name, startMiB, keptMiB, accepted] of [
@@ -105,6 +113,11 @@ describe('the messages that handlers have received, in a heap of 80 MiB', () => 
       expect(receive(claim(), 1_000, keptMiB)).to.equal(accepted);
     });
   }
+
+  it('may take half of the remaining heap too, until a full collection shows that they are no garbage', () => {
+    collectedMiB = survivedMiB;
+    expect(receive(claim(), 1_000, 1)).to.equal(51);
+  });
 
   it('count after their stream has ended, also if they are seen to survive only later', () => {
     for (let stream = 0; stream < 9; stream += 1) receive(claim(), 5, 0);
@@ -222,6 +235,7 @@ describe('the receive window of a worker with much buffer memory', () => {
         bytesMax: heapMiB * 2 ** 20,
         usedBytes: () => 0,
         survivedBytes: () => 0,
+        collectedBytes: () => 0,
       });
       const connection = { buffers: budget.open({ peer: undefined, refuse: () => undefined }) } as Connection;
       const memory = new ConnectionMemory(connection, 'worker', {} as LimitLog);
