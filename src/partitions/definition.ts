@@ -2,12 +2,13 @@ import { crc32 } from 'node:zlib';
 import { FlotillaError, operationError } from '../base/index.js';
 import type { ClusterClient, ContextClient, Outcome, Scatter } from '../client/index.js';
 import {
-  CALL_OPTIONS,
   type ClusterCallOptions,
+  clientMethod,
   defineService,
   type MethodDefinition,
+  type MethodRef,
   type Methods,
-  type PartitionAddress,
+  methodRef,
   type Service,
   type ServiceClient,
 } from '../rpc/index.js';
@@ -39,7 +40,12 @@ export function definePartitioned<const M extends Methods>(
   });
   const unaryNames = definitions.filter(([, { kind }]) => kind === 'unary').map(([method]) => method);
   const targets = Array.from({ length: count }, (_, partition) => ({ partition }));
-  const methodsOf = (client: PartitionCaller) => client.service(service) as unknown as Record<string, UntypedMethod>;
+  const known = new Map<number, ReadonlyMap<string, MethodRef>>();
+  const newRefs = (number: number): ReadonlyMap<string, MethodRef> => {
+    const partition = { number, count };
+    return new Map(definitions.map(([method]) => [method, { ...methodRef<string>(service, method), partition }]));
+  };
+  const refsOf = (number: number): ReadonlyMap<string, MethodRef> => known.getOrInsertComputed(number, newRefs);
 
   const service: PartitionedService<M> = {
     name,
@@ -50,19 +56,14 @@ export function definePartitioned<const M extends Methods>(
       throw operationError('INPUT_INVALID', `a key of ${name} must be a string, not ${typeof key}`);
     },
     at(client, target) {
-      const address = { number: numberOf(service, target), count };
-      const calls = methodsOf(client);
-      const partition: Record<string, UntypedMethod> = {};
-      for (const [method] of definitions) {
-        partition[method] = (input, given) => (calls[method] as UntypedMethod)(input, withAddress(given, address));
-      }
+      const partition: Record<string, unknown> = {};
+      for (const [method, ref] of refsOf(numberOf(service, target))) partition[method] = clientMethod(ref, client);
       return partition as ServiceClient<M, ClusterCallOptions>;
     },
     all(client) {
-      const calls = methodsOf(client);
       const scatter = (method: string) => (input: unknown, given?: ClusterCallOptions) =>
-        client.scatter(targets, given, async ({ partition }, each) =>
-          (calls[method] as UntypedMethod)(input, withAddress(each, { number: partition, count })),
+        client.scatter(targets, given, ({ partition }, each) =>
+          client.unary(refsOf(partition).get(method) as MethodRef, input, each),
         );
       return Object.fromEntries(unaryNames.map((method) => [method, scatter(method)])) as AllPartitions<M>;
     },
@@ -107,24 +108,12 @@ export type AllPartitions<M extends Methods> = {
     : never;
 };
 
-type UntypedMethod = (input: unknown, options?: ClusterCallOptions) => unknown;
-
 function numberOf({ name, count, partitionOf }: PartitionedService, target: PartitionTarget): number {
   const { key, partition } = target ?? {};
   if (partition === undefined && key !== undefined) return partitionOf(key);
   if (key === undefined && Number.isInteger(partition) && partition >= 0 && partition < count) return partition;
   const allowed = `{ key } with a string, or { partition } with a number from 0 to ${count - 1}`;
   throw operationError('INPUT_INVALID', `the target of a call to ${name} must be either ${allowed}`);
-}
-
-/** Invalid options are passed on as they are, so that the call fails as any other does. */
-function withAddress(given: ClusterCallOptions | undefined, partitionAddress: PartitionAddress): ClusterCallOptions {
-  if (given === undefined) return { partitionAddress };
-  try {
-    return Object.assign(CALL_OPTIONS.read(given), { partitionAddress });
-  } catch {
-    return given;
-  }
 }
 
 function invalid(message: string): FlotillaError {

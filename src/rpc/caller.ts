@@ -85,8 +85,6 @@ export interface CallOptions {
    * @internal
    */
   readonly stallMs?: number | undefined;
-  /** Set for a call of a partition. @internal */
-  readonly partitionAddress?: PartitionAddress | undefined;
   /** Whether the input fails by itself when it stalls, so that waiting for it is no stall of the call. @internal */
   readonly isInputTimed?: boolean | undefined;
   /**
@@ -144,6 +142,8 @@ export interface MethodRef {
   readonly definition: AnyMethod;
   /** Whether no request precedes the messages. `undefined` if the caller knows the method only by name. @internal */
   readonly lacksRequest?: boolean | undefined;
+  /** Set for the method of one partition. @internal */
+  readonly partition?: PartitionAddress | undefined;
 }
 
 /** Returns what a {@link Caller} needs to call one method of a service. */
@@ -280,7 +280,8 @@ export function serviceClient<M extends Methods, Options extends CallOptions>(
   return client as ServiceClient<M, Options>;
 }
 
-function clientMethod<Options extends CallOptions>(ref: MethodRef, caller: Caller<Options>): unknown {
+/** The function of a typed client for one method. */
+export function clientMethod<Options extends CallOptions>(ref: MethodRef, caller: Caller<Options>): unknown {
   switch (ref.definition.kind) {
     case 'unary':
       return (input: unknown, options?: Options) => caller.unary(ref, input, options);

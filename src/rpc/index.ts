@@ -16,6 +16,7 @@ export {
   type ClientMethod,
   type ClusterCallOptions,
   type ClusterCheck,
+  clientMethod,
   isIdempotent,
   type MethodRef,
   methodRef,

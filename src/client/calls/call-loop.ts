@@ -366,7 +366,8 @@ export function pickFirst(
   options: ClusterCallOptions | undefined,
 ): RemoteWorker | undefined {
   const sharding = shardingOf(method.definition);
-  if (sharding !== undefined) return isLimited(method.definition) ? undefined : knownOwner(env, sharding, options);
+  if (sharding !== undefined)
+    return isLimited(method.definition) ? undefined : knownOwner(env, sharding, method, options);
   if (startsQueued(method, options)) return undefined;
   const route = env.router.route(method.name, options?.filter);
   return route.isLimited ? undefined : env.router.pick(route, options);

@@ -42,7 +42,6 @@ export const CALL_OPTIONS = new OptionReader('INPUT_INVALID', {
   ownerSignal: { expected: OPTION.signal.expected, parse: (value) => value },
   filter: { expected: 'a string such as "zone=a"', parse: (value) => (typeof value === 'string' ? value : undefined) },
   worker: { expected: 'the id of a worker', parse: (value) => (isNodeId(value) ? value : undefined) },
-  partitionAddress: { expected: 'an address', parse: (value) => value },
   hedgeAfterMs: OPTION.duration,
   hashKey: OPTION.key,
   fairnessKey: {

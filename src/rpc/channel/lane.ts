@@ -267,7 +267,7 @@ export class ClientLanes {
     type: number,
     payloadFlags: number,
     id: number,
-    { name, definition }: MethodRef,
+    { name, partition }: MethodRef,
     options: CallOptions | undefined,
     deadlineMs: number,
     nowMs: number,
@@ -283,8 +283,6 @@ export class ClientLanes {
     const hasTimestamp = !Number.isNaN(sentMs);
     const mark = beginFrame(out, type, hasTimestamp ? flags | FLAG.TIMESTAMP : flags, id);
     if (hasTimestamp) writeTimestamp(out, sentMs);
-    // An interceptor may reuse the options for a call of another service.
-    const partition = definition.partitioning && options?.partitionAddress;
     writeCallHead(out, wireTimeout(deadlineMs, nowMs), number ?? nameBytes(name), headers, partition);
     return mark;
   }

@@ -174,7 +174,7 @@ function withoutCopy(given: ClusterCallOptions | undefined): ClusterCallOptions 
 }
 
 /** The functions of an actor method cannot be passed either, so its calls find their owner like calls by name. */
-function withoutSchemas({ name, definition: given, lacksRequest }: MethodRef): MethodRef {
+function withoutSchemas({ name, definition: given, lacksRequest, partition }: MethodRef): MethodRef {
   const {
     input: _input,
     output: _output,
@@ -184,7 +184,7 @@ function withoutSchemas({ name, definition: given, lacksRequest }: MethodRef): M
     declaredErrors: _errors,
     ...definition
   } = given as MethodRef['definition'] & Partial<MethodErrors>;
-  return { name, definition, lacksRequest };
+  return { name, definition, lacksRequest, partition };
 }
 
 /** Makes the call immediately, so that its input is captured. An error surfaces when the replies are read. */

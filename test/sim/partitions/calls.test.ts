@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { jobs } from '../../../src/jobs/index.js';
-import { defineService, implement, type ServerInterceptor, unary } from '../../../src/rpc/index.js';
+import { defineService, implement, methodRef, type ServerInterceptor, unary } from '../../../src/rpc/index.js';
 import { errorOf } from '../../unit/client/fake-cluster.js';
 import { defineRooms, PartitionCluster } from './partition-cluster.js';
 
@@ -71,7 +71,7 @@ describe('a call to a partition', () => {
     const calls = [
       sim.caller.service(sim.rooms).where(0),
       sim.caller.callWorker('rooms.where', 0),
-      sim.caller.service(sim.rooms).where(0, { partitionAddress: { number: 12, count: 12 } }),
+      sim.caller.unary({ ...methodRef(sim.rooms, 'where'), partition: { number: 12, count: 12 } }, 0),
     ];
     for (const error of await sim.run(Promise.all(calls.map(errorOf)))) {
       expect(error).to.include({ reason: 'INPUT_INVALID', maybeExecuted: false });

@@ -2,6 +2,7 @@ import { backoffMs, type NodeId, type RpcError } from '../../../base/index.js';
 import {
   type AnyMethod,
   type ClusterCallOptions,
+  type MethodRef,
   redirectTarget,
   redirectTimeout,
   redirectWaitMs,
@@ -44,7 +45,7 @@ export class OwnerPicker extends Picker {
     const sharding = shardingOf(call.method.definition);
     this.owners = sharding === undefined ? [] : call.env.shardOwners.getOrInsert(sharding, []);
     this.heldBackAtMs = HELD_BACK_AT_MS.getOrInsert(this.owners, []);
-    this.shard = shardIn(call.options);
+    this.shard = shardOfCall(call.method, call.options);
     this.endMs = endOfSearch(call);
   }
 
@@ -177,9 +178,10 @@ export function withShard(shardOf: ShardOf, input: unknown, options: ClusterCall
 export function knownOwner(
   { workers, shardOwners }: CallEnvironment,
   sharding: object,
+  method: MethodRef,
   options: ShardedOptions | undefined,
 ): RemoteWorker | undefined {
-  const owner = workers.get(shardOwners.get(sharding)?.[shardIn(options)]);
+  const owner = workers.get(shardOwners.get(sharding)?.[shardOfCall(method, options)]);
   return owner !== undefined && isReachable(owner) ? owner : undefined;
 }
 
@@ -189,8 +191,8 @@ interface ShardedOptions extends ClusterCallOptions {
   readonly shard?: number;
 }
 
-function shardIn(options: ShardedOptions | undefined): number {
-  return options?.shard ?? options?.partitionAddress?.number ?? 0;
+function shardOfCall({ partition }: MethodRef, options: ShardedOptions | undefined): number {
+  return partition?.number ?? options?.shard ?? 0;
 }
 
 function endOfSearch({ env, deadlineMs }: CallView): number {
