@@ -22,7 +22,6 @@ import {
   type Service,
 } from './service.js';
 import { hasRequest, isSource, type Messages } from './stream-input.js';
-import type { PartitionAddress } from './wire/frame.js';
 
 /**
  * The options of a call. They are read when the call is made. An invalid value or a misspelt name fails the call with
@@ -143,7 +142,7 @@ export interface MethodRef {
   /** Whether no request precedes the messages. `undefined` if the caller knows the method only by name. @internal */
   readonly lacksRequest?: boolean | undefined;
   /** Set for the method of one partition. @internal */
-  readonly partition?: PartitionAddress | undefined;
+  readonly partition?: { readonly number: number; readonly count: number } | undefined;
 }
 
 /** Returns what a {@link Caller} needs to call one method of a service. */
