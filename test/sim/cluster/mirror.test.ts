@@ -159,7 +159,7 @@ describe('a mirror', () => {
 
   it('fails to open like a read: in an outage, when it is cancelled, and with invalid arguments', async () => {
     const { client, run, setConnected } = await start();
-    await rejects(run(client.metadata.mirror({ prefix: 'a/' } as never)), /keys must be selected/);
+    await rejects(run(client.metadata.mirror({ prefix: 'a/' } as never)), /takes a prefix as a string/);
     await rejects(run(client.metadata.mirror('a/', { signal: AbortSignal.abort() })), /cancelled/);
     await setConnected(false);
     const error = await run(client.metadata.mirror('a/', { timeoutMs: 500 }).catch((thrown) => thrown));
