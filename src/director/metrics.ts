@@ -9,7 +9,7 @@ import type {
 import { LIMITS } from '../base/index.js';
 import { gossipMetrics, pathsOf } from '../gossip/index.js';
 import { commonMetrics, type GroupWork, NodeReporter, serverMetrics } from '../node/index.js';
-import { countersOf, type Metric, single } from '../observability/index.js';
+import { countersOf, type Metric, PROTOCOL_COUNTER_HELP, single } from '../observability/index.js';
 import { type ClusterHandlersDependencies, statusOf } from './cluster-handlers.js';
 import type { ClusterRuntime } from './cluster-runtime.js';
 import { measuredGroups, workMetrics } from './groups/work-metrics.js';
@@ -167,7 +167,7 @@ function waitingOf(groups: readonly WaitingGroup[]): Metric {
 function groupCounters(all: readonly GroupStatus[]): Metric[] {
   const metrics = new Map<string, Metric>();
   for (const { label, groups } of measuredGroups(all)) {
-    for (const metric of countersOf(sumOfCounters(groups), 'raft_', { group: label })) {
+    for (const metric of countersOf(sumOfCounters(groups), 'raft_', { group: label }, PROTOCOL_COUNTER_HELP)) {
       metrics.set(metric.name, {
         ...metric,
         samples: [...(metrics.get(metric.name)?.samples ?? []), ...metric.samples],
@@ -236,7 +236,12 @@ export function measureDirector(deps: ClusterHandlersDependencies): Metric[] {
     ...metadataMetrics(status.metadata),
     ...backupMetrics(status.backups, runtime.clock.wallMs()),
     ...workMetrics(groups),
-    ...(cluster === undefined ? [] : [livenessOf(cluster), ...countersOf(cluster.network.counters, 'raft_network_')]),
+    ...(cluster === undefined
+      ? []
+      : [
+          livenessOf(cluster),
+          ...countersOf(cluster.network.counters, 'raft_network_', undefined, PROTOCOL_COUNTER_HELP),
+        ]),
     ...gossipMetrics(cluster?.gossip.node),
     ...(disk === undefined
       ? []

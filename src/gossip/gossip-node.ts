@@ -13,7 +13,7 @@ import {
   type SocketAddress,
   sameAddress,
 } from '../base/index.js';
-import { countersOf, type Metric, single } from '../observability/index.js';
+import { countersOf, type Metric, PROTOCOL_COUNTER_HELP, single } from '../observability/index.js';
 import type { ChannelPool, Implementation } from '../rpc/index.js';
 import type { Endpoint } from '../transport/index.js';
 import { ClusterEnvelope } from './cluster-envelope.js';
@@ -453,8 +453,8 @@ export function gossipMetrics(gossip: GossipNode | undefined): Metric[] {
       'Local health score of this node (Lifeguard); 0 is healthy, higher is slower.',
       gossip.awareness,
     ),
-    ...countersOf(core, 'gossip_'),
-    ...countersOf(datagrams, 'gossip_datagrams_'),
+    ...countersOf(core, 'gossip_', undefined, PROTOCOL_COUNTER_HELP),
+    ...countersOf(datagrams, 'gossip_datagrams_', undefined, PROTOCOL_COUNTER_HELP),
   ];
 }
 

@@ -9,3 +9,4 @@ export {
 } from './http-endpoint.js';
 export { toJson, toPlain } from './json.js';
 export { countersOf, durations, type LabelledLatency, type Metric, type Sample, single, sizes } from './metric.js';
+export { PROTOCOL_COUNTER_HELP } from './protocol-counter-help.js';

@@ -24,14 +24,19 @@ export function single(type: 'counter' | 'gauge', name: string, help: string, va
 
 /**
  * Converts counters to metrics: `datagramsSent` becomes `flotilla_datagrams_sent_total`. Each counter needs a row in
- * {@link COUNTER_HELP}.
+ * `help`.
  */
-export function countersOf(counters: object, prefix = '', labels?: Readonly<Record<string, string>>): Metric[] {
+export function countersOf(
+  counters: object,
+  prefix = '',
+  labels?: Readonly<Record<string, string>>,
+  help = COUNTER_HELP,
+): Metric[] {
   return Object.entries(counters)
     .filter((entry): entry is [string, number] => typeof entry[1] === 'number')
     .map(([name, value]) => {
       const stem = prefix + name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
-      return { name: `${stem}_total`, type: 'counter', help: COUNTER_HELP[stem] ?? stem, samples: [{ labels, value }] };
+      return { name: `${stem}_total`, type: 'counter', help: help[stem] ?? stem, samples: [{ labels, value }] };
     });
 }
 

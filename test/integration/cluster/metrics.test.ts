@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import { Cluster, clientStream, defineService, formatMetrics, implement, RpcError, unary } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
 import { COUNTER_HELP } from '../../../src/observability/counter-help.js';
+import { PROTOCOL_COUNTER_HELP } from '../../../src/observability/index.js';
 import { schedule } from '../../../src/schedule/index.js';
 import { temporaryDirectory } from '../../support/certs.js';
 import { promtool } from '../../support/promtool.js';
@@ -108,7 +109,9 @@ describe('the metrics of a cluster', () => {
     const unexplained = metrics.filter(({ name, help }) => wordsBeyond(name, help).length < 2);
     expect(unexplained.map(({ name, help }) => `${name}: ${help}`)).to.deep.equal([]);
     const names = new Set(metrics.map(({ name }) => name));
-    const unused = Object.keys(COUNTER_HELP).filter((stem) => !names.has(`${stem}_total`));
+    const unused = Object.keys({ ...COUNTER_HELP, ...PROTOCOL_COUNTER_HELP }).filter(
+      (stem) => !names.has(`${stem}_total`),
+    );
     expect(unused, 'help texts without a metric').to.deep.equal([]);
   });
 });
