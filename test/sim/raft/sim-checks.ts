@@ -42,6 +42,8 @@ export class SimChecks {
   private readonly terms = new Map<MemberId, number>();
   /** The highest log index that each member has acknowledged, unless a leader has overwritten it since. */
   private readonly promised = new Map<MemberId, number>();
+  /** The term of each member's latest acknowledgement. */
+  private readonly promisedIn = new Map<MemberId, number>();
 
   /** Checks a member's state and effects after a step. */
   look(watched: Watched, effects: Effects): void {
@@ -64,6 +66,7 @@ export class SimChecks {
     // A message that waited for the disk may be sent after a newer leader has replaced the entries that it refers to.
     if (message.type === 'appendAccept' && message.term === this.terms.get(from)) {
       this.promised.set(from, Math.max(this.promisedBy(from), message.match));
+      this.promisedIn.set(from, message.term);
     }
   }
 
@@ -74,6 +77,9 @@ export class SimChecks {
       fail(`durable votes: member ${id} comes back in term ${term}, it voted later`);
     if (voted !== undefined && voted !== vote)
       fail(`durable votes: member ${id} forgot its vote for ${voted} in ${term}`);
+    // A snapshot whose last entry is from a later term than the acknowledgement has replaced a log that had diverged before it.
+    const isOverwritten = (this.committed.get(lastIndex)?.term ?? 0) > (this.promisedIn.get(id) ?? 0);
+    if (isOverwritten) this.promised.set(id, Math.min(this.promisedBy(id), lastIndex));
     const promised = this.promisedBy(id);
     if (lastIndex < promised)
       fail(`durable log: member ${id} acknowledged ${promised} and comes back with ${lastIndex}`);
