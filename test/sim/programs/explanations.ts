@@ -1,7 +1,7 @@
 /** The reasons for which a program's call may fail in a healthy cluster. */
 import type { Call, History } from './history.js';
 import { ProgramWorker } from './machines.js';
-import { type CallerName, fullName, hasInvalidInput, isActor } from './program.js';
+import { type CallerName, fullName, hasInvalidInput, isActor, timeoutMsOf } from './program.js';
 
 /**
  * Whether the program accounts for the error of a call. Each call is judged alone: an error that a handler passes on explains
@@ -19,6 +19,7 @@ const EXPLANATIONS: readonly ((call: Call, history: History) => boolean)[] = [
   ({ isAbandoned }) => isAbandoned === true,
   lacksWorker,
   isBlocked,
+  isShedAfterRetries,
 ];
 
 function hasFailedInHandler({ runs }: Call): boolean {
@@ -57,6 +58,14 @@ function isBlocked(call: Call, history: History): boolean {
   const rivals = history.calls.filter((other) => mayWaitFor(call, other));
   const nested = [call, ...rivals].flatMap(({ runs }) => runs).flatMap((run) => run.nested);
   return nested.some((each) => isLong(each) && (hasWaitedForWorker(each, history) || isBlocked(each, history)));
+}
+
+/** Retries after planned failures have used up its handler's time, so it has inherited too little for a queue. */
+function isShedAfterRetries({ parent, error, runs, startedMs }: Call): boolean {
+  if (parent === undefined || error?.reason !== 'OVERLOADED' || runs.length > 0) return false;
+  const { call } = parent;
+  const wasRetried = call.runs.some((run) => run !== parent && run.outcome === 'passed on');
+  return wasRetried && startedMs - call.startedMs > 0.9 * timeoutMsOf(call.script);
 }
 
 /** The next worker may have served the call in the end, but too late for its caller. */
