@@ -41,6 +41,8 @@ export class AccessFollower {
   /** Whether the current watch has delivered a state. @internal */
   isFollowing = false;
   private receivedMs = 0;
+  /** The connection of the latest watch. */
+  private carrier: CallCarrier | undefined;
   private readonly deps: AccessFollowerDependencies;
   private readonly ended = new AbortController();
   private running: Promise<void> | undefined;
@@ -107,10 +109,14 @@ export class AccessFollower {
    * Enforces the deny list with which a registry watch has begun. That list may be older or newer than the messages of this
    * watch, so it only adds certificates, and a new watch settles the difference.
    *
+   * The registry watch also notices a dead connection first, as after a suspend. If this watch has missed heartbeats too, it
+   * would otherwise miss revocations until its own timeout.
+   *
    * @internal
    */
   onDenied(fingerprints: readonly string[]): void {
-    if (this.deps.control.denyAlso(fingerprints)) this.restart();
+    const silentMs = this.isFollowing ? this.deps.clock.nowMs() - (this.carrier?.heardMs ?? 0) : 0;
+    if (this.deps.control.denyAlso(fingerprints) || silentMs > 2 * ACCESS_HEARTBEAT_MS) this.restart();
   }
 
   async close(): Promise<void> {
@@ -159,6 +165,7 @@ export class AccessFollower {
       channel.onSilence(sinceMs);
     };
     const carrier = new CallCarrier(channel);
+    this.carrier = carrier;
     const idle = new IdleTimer(clock, processHealth(clock).scale(SILENCE_MS_MAX), onSilence, () => carrier.heardMs);
     // Only a starting node is in a hurry. Later, a new handshake every second would add to the load of a slow director.
     const first = control.state === undefined ? watchAnswer(channel, clock) : undefined;

@@ -167,6 +167,8 @@ export class RegistryWatcher {
       const options = { priority: 'control', signal: watch.signal, timeoutMs: 0, onCarrier } as const;
       const position = this.needsSnapshot ? { epoch: table.position?.epoch } : table.position;
       const denyList = this.deps.onDenied !== undefined;
+      // Every watch begins with a deny list, but the director does not send an empty one.
+      this.deps.onDenied?.([]);
       const messages = channel.serverStream(WATCH, { compact: true, directorsOnly, denyList, ...position }, options);
       const decoder = new WatchDecoder(table);
       const snapshot: WorkerRecord[] = [];

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { PROJECT_ROOT } from '../../unit/project/project-root.js';
 import { simulateFamilies } from '../families/simulate.js';
+import { simulateProgram } from '../programs/simulate.js';
 import { simulate } from '../raft/simulate.js';
 import { simulateWhole } from '../whole/simulate.js';
 
@@ -19,6 +20,7 @@ interface Regression {
 const SIMULATIONS = {
   raft: async (seed: number) => (await simulate({ seed })).events,
   clusters: async (seed: number) => (await simulateWhole({ seed })).calls,
+  programs: async (seed: number) => (await simulateProgram(seed)).calls.length,
   families: async (seed: number) => (await simulateFamilies(seed)).runs,
 };
 
