@@ -23,6 +23,19 @@ export {
   type QueueStatus,
   type WaitingGroup,
 } from './cluster-service.js';
+export { certificateAdvice } from './diagnosis/certificates.js';
+export { type Diagnosis, diagnose, type Observation } from './diagnosis/diagnose.js';
+export { isStarved, partitionedPairs } from './diagnosis/nodes.js';
+export {
+  formatProblem,
+  formatSize,
+  formatVerdict,
+  type Problem,
+  plural,
+  summarizeProblems,
+  type Warning,
+} from './diagnosis/problem.js';
+export { FREE_SPACE } from './diagnosis/storage.js';
 export { type DirectorAnswer, DirectorClient, type NodeAnswer, type NodeReport } from './director-client.js';
 export {
   type AdmissionReply,
@@ -41,15 +54,3 @@ export { groupBy } from './group-by.js';
 export { sampleOfNodes } from './many-nodes.js';
 export { isSilence, type Reach, reachAll, reasonForSilence } from './reach.js';
 export { fallbacksOf, formatTransports, transportName } from './transports.js';
-export {
-  certificateAdvice,
-  FREE_SPACE,
-  formatVerdict,
-  isStarved,
-  type Problem,
-  partitionedPairs,
-  plural,
-  problemsOf,
-  summarizeProblems,
-  warningsOf,
-} from './verdict.js';

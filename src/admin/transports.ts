@@ -1,12 +1,7 @@
 import type { NodeActivity } from '../node/index.js';
+import type { Warning } from './diagnosis/problem.js';
 import type { NodeReport } from './director-client.js';
 import { groupBy } from './group-by.js';
-
-/** A place where QUIC is unavailable. The cluster still works, so this is not a `Problem`. */
-export interface FallbackWarning {
-  readonly what: string;
-  readonly todo: string;
-}
 
 type Transport = NonNullable<NodeActivity['transport']>;
 
@@ -23,7 +18,7 @@ export function formatTransports(reports: readonly NodeReport[]): string | undef
 }
 
 /** Where nodes use TCP instead of QUIC, or cannot fall back to it, and what to do about it. */
-export function fallbacksOf(reports: readonly NodeReport[]): FallbackWarning[] {
+export function fallbacksOf(reports: readonly NodeReport[]): Warning[] {
   const withoutQuic = idsBy(reports, ({ whyNoQuic }) => whyNoQuic);
   const explained = [...withoutQuic.values()].flat();
   // A worker's id may be its certificate's id plus a suffix.

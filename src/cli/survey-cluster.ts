@@ -1,4 +1,4 @@
-import { askDirectors, type DirectorClient, GRACE_MS, problemsOf, sampleOfNodes, warningsOf } from '../admin/index.js';
+import { askDirectors, type DirectorClient, diagnose, GRACE_MS, sampleOfNodes } from '../admin/index.js';
 import { messageOf, RpcError } from '../base/index.js';
 import { listPartitionedServices } from '../partitions/index.js';
 
@@ -13,8 +13,9 @@ export async function surveyCluster(directors: DirectorClient, timeoutMs: number
   const members = await directors.members({ timeoutMs }, survey.answering[0]?.address).catch(() => []);
   const queried = all ? members : sampleOfNodes(members);
   const reports = await directors.reports(queried, { timeoutMs: REPORTS_MS });
-  const problems = problemsOf(survey, members, wallMs, reports);
-  const warnings = warningsOf(survey, wallMs, reports);
+  const diagnosis = diagnose({ survey, members, reports, wallMs });
+  const problems = [...diagnosis.problems];
+  const warnings = [...diagnosis.warnings];
   const warn = (error: unknown): undefined => {
     if (RpcError.from(error).reason === 'FORBIDDEN') return;
     warnings.push({ what: `partitions were not checked (${messageOf(error)})`, todo: 'try again' });

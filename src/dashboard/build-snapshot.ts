@@ -1,12 +1,12 @@
 import {
   type ClusterMember,
+  diagnose,
   fallbacksOf,
+  formatSize,
   formatTransports,
-  formatVerdict,
   isStarved,
   type NodeReport,
   partitionedPairs,
-  problemsOf,
   reportsByGroup,
   type Survey,
   summarizeProblems,
@@ -93,9 +93,9 @@ function verdictOf(
   reports: readonly NodeReport[],
   wallMs: number,
 ): Verdict {
-  const problems = summarizeProblems(problemsOf(survey, members, wallMs, reports));
+  const problems = summarizeProblems(diagnose({ survey, members, reports, wallMs }).problems);
   const [first] = problems;
-  const summary = first === undefined ? formatVerdict([], survey).replace(/^\w+: /, '') : first.what;
+  const summary = first?.what ?? formatSize(survey);
   return { state: first?.state ?? 'well', summary, problems };
 }
 

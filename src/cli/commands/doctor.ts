@@ -208,7 +208,7 @@ function checkCluster(
   ];
 }
 
-/** Reports the first certificate to expire. `problemsOf` and `warningsOf` report those that expire soon. */
+/** Reports the first certificate to expire. `diagnose` reports those that expire soon. */
 function certificates(reports: readonly NodeReport[], wallMs: number): Finding[] {
   const ends = reports.flatMap(({ member, activity: { certificateNotAfterMs: endMs, issuerExpiry } }) => {
     return endMs === undefined ? [] : [{ id: member.id, ...chainExpiry(endMs, issuerExpiry) }];

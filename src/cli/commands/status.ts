@@ -5,6 +5,7 @@ import {
   type ClusterStatus,
   FREE_SPACE,
   fallbacksOf,
+  formatProblem,
   formatTransports,
   formatVerdict,
   type GroupMember,
@@ -49,7 +50,7 @@ async function runStatus(flags: StatusFlags): Promise<number> {
   const cluster = await withDirectors(flags, (directors, timeoutMs) =>
     surveyCluster(directors, timeoutMs, { all: flags.all || flags.json }),
   );
-  const { survey, members, queried, reports, problems, warnings, partitions = [] } = cluster;
+  const { survey, wallMs, members, queried, reports, problems, warnings, partitions = [] } = cluster;
   const nodesLeftOut = members.length - queried.length;
   // The first part of the output is about the first director of --connect that answered.
   const asked = flags.connect.map((named) => survey.answering.find(({ address }) => address === named)).find(Boolean);
@@ -61,15 +62,15 @@ async function runStatus(flags: StatusFlags): Promise<number> {
   else {
     const details = flags.verbose ? counters(status) : [];
     const notes = [
-      ...warnings.map(({ what, todo }) => escapeText(`WARNING: ${what}: ${todo}`)),
-      ...fallbacks.map(({ what, todo }) => escapeText(`FALLBACK: ${what}: ${todo}`)),
+      ...warnings.map((warning) => formatProblem('WARNING', warning, wallMs)),
+      ...fallbacks.map((fallback) => formatProblem('FALLBACK', fallback, wallMs)),
     ];
     if (nodesLeftOut > 0) {
       notes.push(
         `NOTE: CPU starvation, certificates and transports were checked on ${queried.length} of ${formatCount(members.length)} nodes: --all checks every node`,
       );
     }
-    const verdict = [formatVerdict(problems, survey), ...notes].join('\n');
+    const verdict = [formatVerdict(problems, survey, wallMs), ...notes].join('\n');
     const parts = [
       verdict,
       formatStatus(status, members, transportsOf(status, reports)),

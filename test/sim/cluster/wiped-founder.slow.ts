@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { askDirectors, directorFor, formatVerdict, problemsOf } from '../../../src/admin/index.js';
+import { askDirectors, directorFor } from '../../../src/admin/index.js';
 import { type FlotillaError, formatAddress, Prng, type RpcError, silentLogger } from '../../../src/base/index.js';
 import { checkOneCluster } from '../../../src/cli/connect-client.js';
 import type { ConnectFlags } from '../../../src/cli/input/shared-options.js';
@@ -14,6 +14,7 @@ import { type DirectorStorage, volatileStorage } from '../../../src/director/sto
 import { KvMachine } from '../../../src/metadata/index.js';
 import { MemoryLogStore, MemorySnapshotStore } from '../../../src/storage/index.js';
 import { systemCrc32 } from '../../../src/system/index.js';
+import { verdictOf } from '../../support/diagnose.js';
 import { directorAddress, NO_TLS, SimulatedCluster } from './simulated-cluster.js';
 
 const at = (number: number): string => formatAddress(directorAddress(number));
@@ -86,7 +87,7 @@ class Site extends SimulatedCluster {
     const checked = checkClient({ tls: NO_TLS, directors: numbers.map(at) });
     const client = assembleDirectors(commonParts(checked, this.runtime('client', 'operator')));
     const survey = await this.run(askDirectors(client, 1_500, 5_000));
-    return { client, survey, verdict: formatVerdict(problemsOf(survey, [], this.clock.wallMs()), survey) };
+    return { client, survey, verdict: verdictOf(survey, [], this.clock.wallMs()) };
   }
 }
 

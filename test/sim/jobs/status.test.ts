@@ -1,7 +1,8 @@
 import { expect } from 'chai';
-import { problemsOf, type Survey, warningsOf } from '../../../src/admin/index.js';
+import type { Survey } from '../../../src/admin/index.js';
 import { defineService, implement, type Options, unary } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
+import { problemsOf, warningsOf } from '../../support/diagnose.js';
 import { itemsOf, jobCluster, outcomesOf } from './job-cluster.js';
 
 async function observed(directorCount = 1, options: Options = {}) {

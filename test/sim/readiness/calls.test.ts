@@ -1,8 +1,8 @@
 import { expect } from 'chai';
-import { problemsOf } from '../../../src/admin/index.js';
 import { pause, silentLogger } from '../../../src/base/index.js';
 import { batched, defineService, implement, type Options, readiness } from '../../../src/index.js';
 import { methodRef, SlotOutbox, type SlotRequest, SlotService } from '../../../src/rpc/index.js';
+import { problemsOf } from '../../support/diagnose.js';
 import { rejects } from '../../support/rejects.js';
 import { type Job, jobsService, KINDS, Pool } from '../queue/pool.js';
 

@@ -1,8 +1,9 @@
 import { expect } from 'chai';
-import { type ClusterMember, formatVerdict, problemsOf } from '../../../src/admin/index.js';
+import type { ClusterMember } from '../../../src/admin/index.js';
 import { askPaced, sampleOfNodes } from '../../../src/admin/many-nodes.js';
 import { ShownNodes } from '../../../src/cli/commands/top.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
+import { verdictOf } from '../../support/diagnose.js';
 
 function membersOf(prefix: string, count: number, fields: Partial<ClusterMember> = {}): ClusterMember[] {
   const common = { role: 'worker', address: '10.0.0.1:7410', state: 'active', tags: {}, methods: [] } as const;
@@ -42,7 +43,7 @@ describe('queries of a large cluster', () => {
 
   it('list only the first problems of each kind', () => {
     const survey = { answering: [], silent: [] };
-    const lines = formatVerdict(problemsOf(survey, members, 0), survey).split('\n');
+    const lines = verdictOf(survey, members, 0).split('\n');
     expect(lines).to.have.length(11);
     expect(lines[1]).to.contain('20 similar problems not listed');
   });

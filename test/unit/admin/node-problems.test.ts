@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import type { NodeReport } from '../../../src/admin/index.js';
-import { partitionedPairs, problemsOfNodes } from '../../../src/admin/verdict.js';
+import { partitionedPairs } from '../../../src/admin/index.js';
+import { problemsOf } from '../../support/diagnose.js';
 
 const WALL_MS = 1_000_000_000;
 type Paths = Readonly<Record<string, number>>;
@@ -15,7 +16,8 @@ function report(id: string, missed: Paths, more: { lateMs?: number; certificateN
 }
 
 describe('problems that nodes report', () => {
-  const problems = (...reports: NodeReport[]): string[] => problemsOfNodes(reports, WALL_MS).map(({ what }) => what);
+  const problems = (...reports: NodeReport[]): string[] =>
+    problemsOf({ answering: [], silent: [] }, [], WALL_MS, reports).map(({ what }) => what);
 
   it('shows a link that is cut, if other nodes reach both ends', () => {
     const cut = [report('d1', { d2: 0, d3: 0 }), report('d2', { d1: 0, d3: 4 }), report('d3', { d1: 0, d2: 3 })];

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import type { Survey } from '../../../src/admin/index.js';
-import { formatVerdict, problemsOf, warningsOf } from '../../../src/admin/index.js';
 import { RpcError } from '../../../src/base/index.js';
 import type { ClusterMember, ClusterStatus, GroupMember, GroupStatus } from '../../../src/entries/admin.js';
+import { problemsOf, verdictOf, warningsOf } from '../../support/diagnose.js';
 
 const WALL_MS = 1_000_000_000;
 const DAY_MS = 86_400_000;
@@ -21,7 +21,7 @@ function director(id: string, groups: GroupStatus, more: Partial<ClusterStatus> 
 
 function verdict(answering: Survey['answering'], members: readonly ClusterMember[] = [WORKER]): string {
   const survey: Survey = { answering, silent: [] };
-  return formatVerdict(problemsOf(survey, members, WALL_MS), survey);
+  return verdictOf(survey, members, WALL_MS);
 }
 
 describe('the verdict of flotilla status', () => {

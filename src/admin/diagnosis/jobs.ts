@@ -1,9 +1,10 @@
-import { formatDuration } from '../base/index.js';
-import { type FullShare, quotaAdvice, type UnservedJobs } from '../jobs/protocol/index.js';
-import type { Survey } from './ask-directors.js';
+import { formatDuration } from '../../base/index.js';
+import { type FullShare, quotaAdvice, type UnservedJobs } from '../../jobs/protocol/index.js';
+import type { Survey } from '../ask-directors.js';
+import type { Warning } from './problem.js';
 
 /** What an operator has to do for durable jobs. Only the leader reports on them. */
-export function jobProblems({ answering }: Survey): JobProblem[] {
+export function jobProblems({ answering }: Survey): Warning[] {
   const obstacles = answering.find(({ status }) => status.jobObstacles !== undefined)?.status.jobObstacles;
   if (obstacles === undefined) return [];
   const full = obstacles.fullShares.map((share) => quotaProblem(share, 'has little or no space'));
@@ -11,14 +12,9 @@ export function jobProblems({ answering }: Survey): JobProblem[] {
 }
 
 /** The shares of the job quota that still have space, but are mostly used. */
-export function jobWarnings({ answering }: Survey): JobProblem[] {
+export function jobWarnings({ answering }: Survey): Warning[] {
   const shares = answering.flatMap(({ status }) => status.jobObstacles?.fillingShares ?? []);
   return shares.map((share) => quotaProblem(share, 'is running out'));
-}
-
-interface JobProblem {
-  readonly what: string;
-  readonly todo: string;
 }
 
 /** A pool that scales from zero needs time. But if the service is running without the method, more workers would not help. */
@@ -26,7 +22,7 @@ function isOverdue({ missing, unservedMs }: UnservedJobs): boolean {
   return unservedMs >= (missing === 'method' ? RESTART_MS : SCALE_UP_MS);
 }
 
-function unservedProblem({ method, filter, waiting, missing, unservedMs }: UnservedJobs): JobProblem {
+function unservedProblem({ method, filter, waiting, missing, unservedMs }: UnservedJobs): Warning {
   const jobs = waiting === 1 ? '1 job waits' : `${waiting} jobs wait`;
   const duration = formatDuration(unservedMs);
   if (missing === 'tags') {
@@ -41,7 +37,7 @@ function unservedProblem({ method, filter, waiting, missing, unservedMs }: Unser
   };
 }
 
-function quotaProblem(share: FullShare, state: string): JobProblem {
+function quotaProblem(share: FullShare, state: string): Warning {
   const { submitter, bytes, shareBytes } = share;
   const mebibytes = (size: number): string => `${(size / 2 ** 20).toFixed(1)} MiB`;
   return {
