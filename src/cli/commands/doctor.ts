@@ -47,7 +47,7 @@ export function addDoctor(program: Command, finish: Finish): void {
   addConnect(command).action((flags: DoctorFlags) => finish(runDoctor(flags)));
 }
 
-/** The exit code is 1 when a check has failed. Warnings do not count. */
+/** The exit code is 1 when a check has failed. Warnings and tips do not count. */
 async function runDoctor(flags: DoctorFlags): Promise<number> {
   const findings = [
     ...(await socketBuffers()),
@@ -92,7 +92,8 @@ function describe({ check, state, found, todo }: Finding): string {
 /** The result of one check of `flotilla doctor`. */
 interface Finding {
   readonly check: string;
-  readonly state: 'ok' | 'warning' | 'failed';
+  /** A `tip` improves on a default with which the cluster works. */
+  readonly state: 'ok' | 'tip' | 'warning' | 'failed';
   /** What was found. */
   readonly found: string;
   /** What to do; missing when there is nothing to do. */
@@ -101,6 +102,10 @@ interface Finding {
 
 function ok(check: string, found: string): Finding {
   return { check, state: 'ok', found };
+}
+
+function tip(check: string, found: string, todo: string): Finding {
+  return { check, state: 'tip', found, todo };
 }
 
 function warning(check: string, found: string, todo: string): Finding {
@@ -119,7 +124,7 @@ async function socketBuffers(): Promise<Finding[]> {
     found.push(
       isEnough
         ? ok(check, `${bytes} bytes`)
-        : warning(
+        : tip(
             check,
             `${bytes} bytes`,
             `run \`sysctl -w net.core.${name}=${BUFFER_BYTES}\`, and persist it in /etc/sysctl.d`,
@@ -135,7 +140,11 @@ function fileLimit(): Finding[] {
   if (limit === undefined) return [];
   if (limit >= FILES) return [ok('open files', String(limit))];
   return [
-    warning('open files', String(limit), `raise it to ${FILES}: \`ulimit -n\`, or LimitNOFILE in the systemd unit`),
+    tip(
+      'open files',
+      String(limit),
+      `each TCP connection needs one, so for many clients raise it to ${FILES}: \`ulimit -n\`, or LimitNOFILE in the systemd unit`,
+    ),
   ];
 }
 
@@ -143,8 +152,9 @@ function fileLimit(): Finding[] {
 async function localEngine(flags: DoctorFlags): Promise<Finding> {
   const check = 'QUIC engine of this machine';
   try {
-    const { description, todo } = await engineInUse(optionsOf(flags).transport);
-    return todo === undefined ? ok(check, description) : warning(check, description, todo);
+    const { engine, description, todo } = await engineInUse(optionsOf(flags).transport);
+    if (todo === undefined) return ok(check, description);
+    return engine === 'none' ? warning(check, description, todo) : tip(check, description, todo);
   } catch (error) {
     return { check, state: 'failed', found: messageOf(error), todo: 'correct --config or the environment variable' };
   }
@@ -254,7 +264,7 @@ function segmentation({ answering }: Survey): Finding[] {
     if (state === undefined) return [];
     const check = `segmentation offload of ${id}`;
     if (state === 'on') return [ok(check, 'on')];
-    return [warning(check, state, 'transfers use more CPU time; UDP GSO and GRO need Linux 5.0 or newer')];
+    return [tip(check, state, 'transfers use more CPU time; UDP GSO and GRO need Linux 5.0 or newer')];
   });
 }
 

@@ -41,7 +41,11 @@ export function addStatus(program: Command, finish: Finish): void {
     .description(
       'Report whether the cluster is healthy and, if not, what to do. Then show one director and all Raft groups. Works without a leader.',
     );
-  command.option('--verbose', 'also print the counters of the director', false);
+  command.option(
+    '--verbose',
+    'also print the feature level, the use of UDP GSO and long packets, and the counters of the director',
+    false,
+  );
   command.option('--all', 'query every node, not a sample of 200; implied by --json', false);
   addConnect(command).action((flags: StatusFlags) => finish(runStatus(flags)));
 }
@@ -60,7 +64,7 @@ async function runStatus(flags: StatusFlags): Promise<number> {
   const json = { ...status, problems, warnings, fallbacks, directors: directorsJson(survey) };
   if (flags.json) printJson(partitions.length === 0 ? json : { ...json, partitions });
   else {
-    const details = flags.verbose ? counters(status) : [];
+    const details = flags.verbose ? [formatDetails(status), ...counters(status)] : [];
     const notes = [
       ...warnings.map((warning) => formatProblem('WARNING', warning, wallMs)),
       ...fallbacks.map((fallback) => formatProblem('FALLBACK', fallback, wallMs)),
@@ -92,22 +96,34 @@ function formatStatus(
   members: readonly ClusterMember[],
   transports: string | undefined,
 ): string {
-  const { id, address, version, featureLevel, clusterId, uptimeMs, leaseMs, workers, registry, inFlight } = status;
-  const { segmentation, longPackets, disk, metadata, backups } = status;
+  const { id, address, version, clusterId, uptimeMs, workers, disk, metadata, backups } = status;
   return formatPairs([
     ['cluster', clusterId ?? 'none yet: the director is still bootstrapping or joining it'],
     ['director', id],
     ['address', address],
-    ['version', featureLevel === undefined ? version : `${version}, feature level ${featureLevel}`],
+    ['version', version],
     ['uptime', formatDuration(uptimeMs)],
     ['workers', formatWorkers(workers, members)],
-    ['lease', formatDuration(leaseMs)],
-    ['registry', `revision ${registry.revision}, ${registry.watchers} watching, epoch ${registry.epoch}`],
-    ['calls', `${inFlight} in flight`],
     ...(disk === undefined ? [] : [['disk', formatDisk(disk)] as const]),
     ...(metadata === undefined ? [] : [['metadata', formatMetadata(metadata)] as const]),
     ...(backups === undefined ? [] : [['backup', formatBackups(backups)] as const]),
     ...(transports === undefined ? [] : [['transport', transports] as const]),
+  ]);
+}
+
+function formatDetails({
+  featureLevel,
+  leaseMs,
+  registry,
+  inFlight,
+  segmentation,
+  longPackets,
+}: ClusterStatus): string {
+  return formatPairs([
+    ...(featureLevel === undefined ? [] : [['feature level', String(featureLevel)] as const]),
+    ['lease', formatDuration(leaseMs)],
+    ['registry', `revision ${registry.revision}, ${registry.watchers} watching, epoch ${registry.epoch}`],
+    ['calls', `${inFlight} in flight`],
     ...(segmentation === undefined ? [] : [['datagrams', formatSegmentation(segmentation)] as const]),
     ...(longPackets === undefined ? [] : [['long packets', formatLongPackets(longPackets)] as const]),
   ]);

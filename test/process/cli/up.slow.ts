@@ -50,8 +50,22 @@ describe('flotilla up', () => {
     expect(status.longPackets.connections).to.equal(hasLongPackets ? 'bulk' : 'off');
     const { stdout } = await sandbox.run(['status'], { env });
     expect(stdout).to.match(/^workers +3 active, 0 draining$/m);
+    expect(stdout).not.to.match(/feature level|GSO|long packets/);
+    const { stdout: details } = await sandbox.run(['status', '--verbose'], { env });
+    expect(details).to.match(/^feature level +\d+$/m);
     const longPackets = hasLongPackets ? 'on for bulk connections' : 'off \\((they need|.*with the addon)';
-    expect(stdout).to.match(new RegExp(`^datagrams .*\nlong packets +${longPackets}`, 'm'));
+    expect(details).to.match(new RegExp(`^datagrams .*\nlong packets +${longPackets}`, 'm'));
+  });
+
+  it('gives `status` and `doctor` no cause for a warning', async () => {
+    const { problems, warnings } = JSON.parse((await sandbox.run(['status', '--json'], { env })).stdout);
+    const findings: { found: string; state: string }[] = JSON.parse(
+      (await sandbox.run(['doctor', '--json'], { env })).stdout,
+    );
+    const warned = findings.filter(({ state }) => state === 'warning' || state === 'failed').map(({ found }) => found);
+    const all: string[] = [...[...problems, ...warnings].map(({ what }) => what), ...warned];
+    // Other tests use this machine too.
+    expect(all.filter((what) => !what.includes('starved of CPU'))).to.deep.equal([]);
   });
 
   it('reports the error of a failed call', async () => {
