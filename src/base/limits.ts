@@ -116,6 +116,8 @@ export const LIMITS = {
   reassemblyBytesMax: 128 * MiB,
   /** Length of an error message. Longer ones are truncated with `…`. */
   errorMessageCharsMax: 1_024,
+  /** Length of a method's latest error message in `flotilla status` and the dashboard. Longer ones are truncated with `…`. */
+  faultMessageCharsMax: 512,
   /** Number of direct and indirect causes of an exception that are described, or passed on from a pool. */
   errorCausesMax: 16,
   /** Size of an encoded error at which its `details` are replaced by `{ omitted }`. */

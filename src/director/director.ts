@@ -399,7 +399,10 @@ export class Director implements AsyncDisposable {
       this.audit.watch(own(director), ['changeMembers', 'rotateGossipKeys', 'rotateTicketKeys', 'tune', 'backup']),
       this.audit.watch(access, ['setRule', 'deny', 'readmit', 'setLimit']),
       implementNodeService({
-        reporter: { report: () => this.reporter.report(), activity: () => this.reporter.activity() },
+        reporter: {
+          report: () => this.reporter.report(),
+          activity: (hasMessages) => this.reporter.activity(hasMessages),
+        },
         directors,
       }),
       ...this.deps.services,

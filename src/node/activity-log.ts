@@ -1,11 +1,12 @@
 import { type Clock, LatencyHistogram, type LoopMeter, type Timer } from '../base/index.js';
-import { INTERNAL_PREFIX, type MethodLatency, type RpcServer } from '../rpc/index.js';
+import { INTERNAL_PREFIX, type MethodLatency, type MethodOutcomes, type RpcServer } from '../rpc/index.js';
 import type { NodeEndpoint, TrafficClass } from '../transport/index.js';
 import type { NodeActivity, NodeHistory, NodePath } from './activity.js';
+import { RecentOutcomes } from './activity-outcomes.js';
 
 export interface ActivitySources {
   readonly server: () => Pick<RpcServer, 'counters' | 'handlerLatency'> & {
-    readonly methods: Pick<RpcServer['methods'], 'latencies'>;
+    readonly methods: Pick<RpcServer['methods'], 'latencies'> & { outcomes(): readonly MethodOutcomes[] };
   };
   readonly endpoint: Pick<NodeEndpoint, 'counters' | 'identity' | 'issuerExpiry' | 'transportStatus'>;
   readonly bulkEndpoint: Pick<NodeEndpoint, 'counters'> | undefined;
@@ -40,6 +41,7 @@ export class ActivityLog {
     return `${method} ${trafficClass} ${code}`;
   });
   private readonly groups = new RecentLatencies<GroupWork>(({ group, work }) => `${group} ${work}`);
+  private readonly outcomes = new RecentOutcomes(STEP_MS);
   private readonly startedWallMs: number;
   /** The totals and the handler times at the last step. */
   private before: Totals | undefined;
@@ -55,7 +57,8 @@ export class ActivityLog {
     this.wait();
   }
 
-  report(): Omit<NodeActivity, 'stats'> {
+  /** @param hasMessages whether to include the texts of errors, which only administrators may see */
+  report(hasMessages = false): Omit<NodeActivity, 'stats'> {
     const { clock, endpoint, server, paths, groups } = this.sources;
     const notAfterMs = endpoint.identity?.notAfterMs;
     const transport = endpoint.transportStatus?.();
@@ -66,6 +69,7 @@ export class ActivityLog {
       ...(transport === undefined ? {} : { transport }),
       history: { stepMs: STEP_MS, ageMs: Math.max(0, clock.nowMs() - this.lastMs), ...this.columns },
       methods: this.methodsOf(server().methods.latencies()),
+      recentCalls: this.outcomes.report(server().methods.outcomes(), clock.wallMs(), hasMessages).slice(0, METHODS_MAX),
       groups: this.groups.since(groups?.() ?? []).map(({ of: { group, work }, latency }) => {
         return { group, work, durations: latency.snapshot() };
       }),
@@ -99,6 +103,7 @@ export class ActivityLog {
     };
     for (const name of COUNTERS) this.append(name, growth(name));
     for (const name of GAUGES) this.append(name, gauges[name]);
+    this.outcomes.step(server().methods.outcomes(), clock.wallMs());
     this.before = totals;
     this.handlersBefore = handlers;
     this.lastMs = nowMs;

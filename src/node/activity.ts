@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { ISSUER_SUBJECT_CHARS_MAX } from '../base/index.js';
+import { ISSUER_SUBJECT_CHARS_MAX, LIMITS, RPC_CODES } from '../base/index.js';
 import { checkReply } from '../rpc/index.js';
 import { latencySchema, numberSchema as number, statsSchema } from './stats.js';
 
@@ -32,11 +32,37 @@ const historySchema = v.object({
 
 const bucketsSchema = v.pipe(v.array(number), v.maxLength(256), v.readonly());
 
+const method = v.pipe(v.string(), v.maxLength(255));
+
 const methodSchema = v.object({
-  method: v.pipe(v.string(), v.maxLength(255)),
+  method,
   failed: number,
   /** Handler times of both successful and failed calls, as pairs of a bucket and its count. */
   buckets: bucketsSchema,
+});
+
+const code = v.picklist(RPC_CODES);
+
+/** See `RecentOutcomes`. Times are in milliseconds since the epoch. */
+const recentCallsSchema = v.object({
+  method,
+  /** Includes the faults and the open streams. */
+  calls: number,
+  /** Shortly after the last call that was served; 0 if there was none. */
+  servedAtMs: number,
+  faults: v.optional(
+    v.object({
+      codes: v.pipe(v.array(v.object({ code, count: number })), v.maxLength(RPC_CODES.length), v.readonly()),
+      sinceMs: number,
+      /** See `Fault`. */
+      latest: v.object({
+        code,
+        atMs: number,
+        message: v.optional(v.pipe(v.string(), v.maxLength(LIMITS.faultMessageCharsMax))),
+        failureId: v.optional(id),
+      }),
+    }),
+  ),
 });
 
 const explanation = v.pipe(v.string(), v.maxLength(4_096));
@@ -67,6 +93,7 @@ const activitySchema = v.object({
   history: historySchema,
   /** The methods called in the last few minutes. */
   methods: v.pipe(v.array(methodSchema), v.maxLength(2_048), v.readonly()),
+  recentCalls: v.optional(v.pipe(v.array(recentCallsSchema), v.maxLength(2_048), v.readonly())),
   /** Latencies of a director's Raft groups in the last few minutes, by group and kind of work. */
   groups: v.pipe(
     v.array(v.object({ group: v.pipe(v.string(), v.maxLength(255)), work: id, durations: latencySchema })),
@@ -85,6 +112,12 @@ const activitySchema = v.object({
 export type NodeActivity = v.InferOutput<typeof activitySchema>;
 export type NodeHistory = NodeActivity['history'];
 export type NodePath = NodeActivity['paths'][number];
+export type RecentCalls = v.InferOutput<typeof recentCallsSchema>;
+
+/** How long a fault counts after its method has begun to serve calls again. */
+export const FAULT_WINDOW_MS = 60_000;
+/** A smaller share of faults among a method's recent calls is no problem. The alert `FlotillaCallsFail` uses the same share. */
+export const FAULT_SHARE_MIN = 0.05;
 
 /** Validates a node's activity report. @throws RpcError `PEER_VIOLATION` */
 export function decodeNodeActivity(reply: unknown): NodeActivity {

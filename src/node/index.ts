@@ -1,4 +1,11 @@
-export { decodeNodeActivity, type NodeActivity, type NodeHistory } from './activity.js';
+export {
+  decodeNodeActivity,
+  FAULT_SHARE_MIN,
+  FAULT_WINDOW_MS,
+  type NodeActivity,
+  type NodeHistory,
+  type RecentCalls,
+} from './activity.js';
 export type { GroupWork } from './activity-log.js';
 export { checkAdvertisedAddress, listenAddress } from './addresses.js';
 export { type AuditEntry, AuditLog } from './audit-log.js';

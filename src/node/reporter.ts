@@ -29,8 +29,9 @@ export class NodeReporter {
     this.log = new ActivityLog(deps);
   }
 
-  activity(): NodeActivity {
-    return { stats: this.report(), ...this.log.report() };
+  /** @param hasMessages as for {@link ActivityLog.report} */
+  activity(hasMessages = false): NodeActivity {
+    return { stats: this.report(), ...this.log.report(hasMessages) };
   }
 
   close(): void {

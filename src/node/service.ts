@@ -10,14 +10,14 @@ export const NodeService = defineService('flotilla.node', {
    */
   ping: unary<Record<string, never>, { readonly instance?: string; readonly unready?: string }>({ idempotent: true }),
   stats: unary<Record<string, never>, NodeStats>({ idempotent: true }),
-  /** The node's activity over the last hour. */
+  /** The node's activity over the last hour. Only administrators and directors get the texts of errors. */
   activity: unary<Record<string, never>, NodeActivity>({ idempotent: true }),
   /** The known director addresses, as `host:port`. */
   directors: unary<Record<string, never>, { readonly directors: readonly string[] }>({ idempotent: true }),
 });
 
 export interface NodeServiceDependencies {
-  readonly reporter: { report(): NodeStats; activity(): NodeActivity };
+  readonly reporter: { report(): NodeStats; activity(hasMessages: boolean): NodeActivity };
   /** Returns the director addresses that this node knows. */
   readonly directors: () => readonly string[];
   /** The instance of a worker's registration. */
@@ -35,7 +35,7 @@ export function implementNodeService(deps: NodeServiceDependencies): Implementat
       return unready === undefined ? pong : { ...pong, unready };
     },
     stats: () => reporter.report(),
-    activity: () => reporter.activity(),
+    activity: (_input, { peer }) => reporter.activity(peer.may('administer')),
     directors: () => ({ directors: directors() }),
   });
 }

@@ -99,6 +99,7 @@ export { sortKeys } from './server/input-digest.js';
 export type { JobCall } from './server/job-call.js';
 export type { LocalCall, LocalReceiver } from './server/local-call.js';
 export { LocalCalls, type LocalRequest } from './server/local-calls.js';
+export type { MethodOutcomes } from './server/method-faults.js';
 export {
   ALL_HEADERS,
   type CallerFacts,

@@ -540,7 +540,10 @@ export class Worker implements AsyncDisposable {
         ...this.attachments.services,
         this.jobs.service,
         implementNodeService({
-          reporter: { report: () => this.reporter.report(), activity: () => this.reporter.activity() },
+          reporter: {
+            report: () => this.reporter.report(),
+            activity: (hasMessages) => this.reporter.activity(hasMessages),
+          },
           directors: () => this.knownDirectors(),
           instance: this.instance,
           unready: () => this.unready,

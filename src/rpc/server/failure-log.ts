@@ -22,12 +22,15 @@ export class FailureLog {
   }
 
   /** @param detail what the caller learns about the exception, if anything */
-  write({ method, peer, headers, logScope }: FailedCall, err: unknown, detail: string | undefined): LoggedFailure {
+  write(call: FailedCall, err: unknown, detail: string | undefined): LoggedFailure {
+    const { method, peer, headers, logScope } = call;
     const { identity, logger, random = { bytes: randomBytes } } = this.server;
     const failureId = newFailureId(random);
     const traceId = logScope?.traceId ?? TRACEPARENT.exec(headers.traceparent ?? '')?.[1];
     const text = describeThrown(err, ownMessage);
-    const quotesValue = text !== describeThrown(err);
+    const cleaned = describeThrown(err);
+    const quotesValue = text !== cleaned;
+    loggedCauses.set(call, cleaned);
     const nestedMethod = isError(err) ? calledMethodOf(err) : undefined;
     const fields = {
       ...(detail === undefined ? {} : { detail }),
@@ -48,6 +51,14 @@ export class FailureLog {
     return { failureId, failedNode: identity.id };
   }
 }
+
+/** Returns the description of the exception that was logged for a call, if any. */
+export function loggedCauseOf(call: object): string | undefined {
+  return loggedCauses.get(call);
+}
+
+/** Not a field of the call, which successful calls would have to initialize too. */
+const loggedCauses = new WeakMap<object, string>();
 
 export interface FailedCall extends Pick<CallContext, 'method' | 'headers'> {
   readonly peer: Pick<CallContext['peer'], 'role' | 'id'>;

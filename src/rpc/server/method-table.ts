@@ -25,6 +25,7 @@ import { isRejection } from './handler-error.js';
 import { holdingOutput } from './handler-output.js';
 import { RequestCopier } from './input-digest.js';
 import type { MethodBacklog } from './method-backlog.js';
+import { MethodFaults, type MethodOutcomes } from './method-faults.js';
 import { MethodCapacity, type MethodSlots, SlotPool } from './method-slots.js';
 import type { ServerOptions } from './options.js';
 
@@ -57,6 +58,8 @@ export interface ServedMethod {
   readonly isWork: boolean;
   /** Statistics of its calls. */
   readonly calls: MethodCalls;
+  /** @internal */
+  readonly faults: MethodFaults;
   readonly timer: HandlerTimer;
   /** Set for an application method whose input is one message. @internal */
   readonly requests: RequestCopier | undefined;
@@ -115,6 +118,7 @@ export class MethodTable {
           backlog: backlogOf(ref, service, host),
           isWork: service !== SlotService,
           calls: new MethodCalls(fullName),
+          faults: new MethodFaults(),
           timer: new HandlerTimer(),
           requests: copierOf(definition, isInternal),
           handlers: { running: 0 },
@@ -148,6 +152,17 @@ export class MethodTable {
 
   latencies(): MethodLatency[] {
     return this.byNumber.flatMap(({ calls }) => calls.latencies());
+  }
+
+  /** @internal */
+  outcomes(): MethodOutcomes[] {
+    return this.byNumber
+      .filter(({ isInternal }) => !isInternal)
+      .map(({ name, definition, calls, faults, handlers }) => {
+        const successes = calls.latencies().filter(({ code }) => code === 'OK');
+        const served = successes.reduce((sum, { latency }) => sum + latency.count, faults.excused);
+        return { method: name, served, openStreams: definition.kind === 'unary' ? 0 : handlers.running, faults };
+      });
   }
 
   /** @internal */

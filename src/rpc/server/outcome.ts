@@ -1,5 +1,7 @@
-import { isOperationError, type RpcError } from '../../base/index.js';
+import { isOperationError, type RpcError, type RpcReason, SERVER_FAULTS } from '../../base/index.js';
+import type { MethodErrors } from '../declared-errors.js';
 import { isShed } from '../overload/errors.js';
+import type { AnyMethod } from '../service.js';
 import { isRedirect } from '../sharding.js';
 import type { ServerCall } from './server-call.js';
 
@@ -24,7 +26,10 @@ export function recordEnd(call: ServerCall, ending: Ending, error?: RpcError, ha
   if (error === undefined) {
     server.counters.callsSucceeded++;
     call.served.calls.succeeded(call.trafficClass, durationMs);
-  } else recordError(call, ending, error, durationMs);
+    return;
+  }
+  recordError(call, ending, error, durationMs);
+  if (!call.served.isInternal) recordFault(call, ending, error);
 }
 
 function recordError(call: ServerCall, ending: Ending, error: RpcError, durationMs: number): void {
@@ -50,9 +55,29 @@ function recordError(call: ServerCall, ending: Ending, error: RpcError, duration
   served.calls.failed(trafficClass, error, durationMs);
 }
 
+/** Separates the errors that need an operator from those that callers cause, and from the routine of a cluster. */
+function recordFault(call: ServerCall, ending: Ending, error: RpcError): void {
+  const { faults, definition } = call.served;
+  if (isRedirect(error) || REASONS_OF_MOVES.includes(error.reason)) return;
+  if (ending === 'stopped' && error.reason !== 'DEADLINE' && !isShed(error)) {
+    // Many streams end only when their reader leaves.
+    if (call.hasBegun && definition.kind !== 'unary') faults.excused++;
+  } else if (isFault(error, definition)) {
+    faults.record(error, call.host.clock.wallMs(), ending === 'failed' ? call : undefined);
+  } else if (call.hasBegun) faults.excused++;
+}
+
+/** Overload is a fault too. An error that the method declares is one of its results, whatever its code. */
+function isFault(error: RpcError, { declaredErrors }: AnyMethod & Partial<MethodErrors>): boolean {
+  const { code, reason, details } = error;
+  const isDeclared = reason === 'APPLICATION' && details !== undefined && declaredErrors?.[code] !== undefined;
+  return !isDeclared && (SERVER_FAULTS.has(code) || code === 'RESOURCE_EXHAUSTED');
+}
+
 /** A denial that an application's handler passes on is that of its worker, and the node that has denied it reports it. */
 function auditDenial({ connectionCalls, served, method }: ServerCall, error: RpcError): void {
   if (served.isInternal || !isOperationError(error)) connectionCalls.reportForbidden(method, error);
 }
 
+const REASONS_OF_MOVES: readonly RpcReason[] = ['DRAINING', 'ACTOR_LOST', 'PARTITION_LOST'];
 const STARTED = { control: 'controlCallsStarted', data: 'dataCallsStarted', bulk: 'bulkCallsStarted' } as const;

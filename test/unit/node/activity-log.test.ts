@@ -30,7 +30,11 @@ function logWith(latencies: readonly MethodLatency[]) {
     dataCallsFailed: 0,
     bulkCallsFailed: 0,
   };
-  const server = { counters, handlerLatency: new ClassLatency(), methods: { latencies: () => latencies } };
+  const server = {
+    counters,
+    handlerLatency: new ClassLatency(),
+    methods: { latencies: () => latencies, outcomes: () => [] },
+  };
   let busyMs = 0;
   const log = new ActivityLog({
     server: () => server as never,
@@ -91,5 +95,24 @@ describe('a node’s record of its last hour', () => {
     expect(merged.count).to.equal(2);
     await clock.advance(601_000);
     expect(report().methods).to.deep.equal([]);
+  });
+});
+
+describe('the recent calls in a node’s report', () => {
+  const decode = (recentCalls: unknown) => decodeNodeActivity({ ...logWith([]).report(), recentCalls });
+  const failing = (message: string, code = 'INTERNAL') => {
+    const faults = { codes: [{ code, count: 3 }], sinceMs: 1, latest: { code, atMs: 1, message } };
+    return { method: 'shop.pay', calls: 3, servedAtMs: 0, faults };
+  };
+
+  it('may be missing', () => {
+    expect(decode(undefined).recentCalls).to.equal(undefined);
+  });
+
+  it('are limited in size and number, and have only known codes', () => {
+    expect(decode([failing('x'.repeat(512))]).recentCalls).to.have.length(1);
+    for (const lie of [[failing('x'.repeat(513))], [failing('x', 'a text')], Array(2_049).fill(failing('x'))]) {
+      expect(() => decode(lie)).to.throw('malformed activity');
+    }
   });
 });

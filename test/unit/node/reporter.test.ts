@@ -36,7 +36,7 @@ function reporterWith(loop?: ConstructorParameters<typeof NodeReporter>[0]['loop
   const server = {
     counters: COUNTERS,
     handlerLatency,
-    methods: { latencies: () => latencies },
+    methods: { latencies: () => latencies, outcomes: () => [] },
     inFlight: 3,
     draining: false,
     connectionCount: 4,
