@@ -49,7 +49,10 @@ export type NodeAnswer = { readonly member: ClusterMember } & (
 /** One node's report about itself. */
 export interface NodeReport {
   readonly member: Pick<ClusterMember, 'id' | 'role' | 'liveness'>;
-  readonly activity: Pick<NodeActivity, 'stats' | 'paths' | 'certificateNotAfterMs' | 'issuerExpiry' | 'transport'>;
+  readonly activity: Pick<
+    NodeActivity,
+    'stats' | 'paths' | 'certificateNotAfterMs' | 'issuerExpiry' | 'transport' | 'recentCalls'
+  >;
 }
 
 type AskOptions = Pick<CallOptions, 'timeoutMs' | 'signal'>;

@@ -99,6 +99,14 @@ function verdictOf(
   return { state: first?.state ?? 'well', summary, problems };
 }
 
+/** The verdict for a viewer who may not see the texts of errors. */
+export function withoutMessages(verdict: Verdict): Verdict {
+  const problems = verdict.problems.map(({ calls, ...problem }) => {
+    return { ...problem, calls: calls && { ...calls, latest: { ...calls.latest, message: undefined } } };
+  });
+  return { ...verdict, problems };
+}
+
 function nodeView(answer: NodeAnswer, leader: string | undefined, nowMs: number): NodeView {
   const { member, activity, previous } = answer;
   const { id, role, address, version, tags } = member;

@@ -4,7 +4,7 @@ import { displacedBy, FlotillaError, messageOf, QUEUE_PREFIXES, RpcError, type T
 import { certificateOf, type HttpPages, remoteOf } from '../observability/index.js';
 import { authorizeAction, parseAction } from './action-requests.js';
 import { buildHistory } from './build-history.js';
-import { buildSnapshot } from './build-snapshot.js';
+import { buildSnapshot, withoutMessages } from './build-snapshot.js';
 import { findChildren, findJobs, type JobReader } from './job-requests.js';
 import { changeKey, type KeyReader, listKeys, readKey } from './key-requests.js';
 import { NodeAnswers } from './node-answers.js';
@@ -116,8 +116,13 @@ export class Dashboard implements HttpPages {
       for (const [response, subscriber] of subscribers) {
         if (response.destroyed) continue;
         const metadata = accessOf(subscriber.reader);
+        const verdict = subscriber.reader.maySeeErrors() ? snapshot.verdict : withoutMessages(snapshot.verdict);
         // A large snapshot causes backpressure, so a history that was written separately would always be skipped.
-        sendEvents(response, subscriber, formatEvent('snapshot', { ...snapshot, metadata, hasActions }) + history);
+        sendEvents(
+          response,
+          subscriber,
+          formatEvent('snapshot', { ...snapshot, verdict, metadata, hasActions }) + history,
+        );
       }
     } catch (error) {
       logger.warn({ error }, 'the dashboard could not be updated');
@@ -218,6 +223,7 @@ export class Dashboard implements HttpPages {
     const access = this.metadataAccess;
     return {
       isAccepted: () => certificate === undefined || this.source.accepts(certificate),
+      maySeeErrors: () => access !== 'none' && has('administer', ''),
       mayRead: (key) => access !== 'none' && has('read', key),
       mayWrite: (key) => {
         // The page holds no locks, so every entry of a queue belongs to someone else.
@@ -231,6 +237,8 @@ export class Dashboard implements HttpPages {
 interface Reader extends KeyReader {
   /** Whether the reader's certificate is still valid. Readers without one have presented a token, or are local. */
   isAccepted(): boolean;
+  /** Whether the reader may see the messages of failed calls, which can quote any tenant's data. */
+  maySeeErrors(): boolean;
 }
 
 function accessOf(reader: KeyReader): MetadataAccess {

@@ -39,7 +39,32 @@ export interface Verdict {
   /** One line without the state: the worst problem, or the number of nodes. */
   readonly summary: string;
   /** The worst first. */
-  readonly problems: readonly { readonly state: 'down' | 'degraded'; readonly what: string; readonly todo: string }[];
+  readonly problems: readonly ProblemView[];
+}
+
+/** The fields are those of `Problem`. */
+export interface ProblemView {
+  readonly state: 'down' | 'degraded';
+  readonly what: string;
+  readonly todo: string;
+  readonly sinceMs?: number | undefined;
+  readonly calls?: FailingCallsView | undefined;
+}
+
+/** The fields are those of `FailingCalls`. */
+export interface FailingCallsView {
+  readonly method: string;
+  readonly workers: readonly string[];
+  readonly failed: number;
+  readonly total: number;
+  readonly codes: readonly { readonly code: string; readonly count: number }[];
+  readonly latest: {
+    readonly worker: string;
+    readonly code: string;
+    readonly atMs: number;
+    readonly message?: string | undefined;
+    readonly failureId?: string | undefined;
+  };
 }
 
 export interface NodeView {

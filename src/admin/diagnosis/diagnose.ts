@@ -1,6 +1,7 @@
 import { groupViews, type Survey } from '../ask-directors.js';
 import type { ClusterMember } from '../cluster-service.js';
 import type { NodeReport } from '../director-client.js';
+import { failingMethods } from './calls.js';
 import { directorCertificates, expiredWorkers, expiringIssuers, workerCertificates } from './certificates.js';
 import { foreignDirectors, leaderless, partitionedDirectors, silentDirectors } from './directors.js';
 import { jobProblems, jobWarnings } from './jobs.js';
@@ -46,6 +47,7 @@ export function diagnose({ survey, members, reports, wallMs }: Observation): Dia
     ...unreadyWorkers(members),
     ...workersIn(survey, members),
     ...missingMethods(survey),
+    ...failingMethods(reports, wallMs),
     ...jobProblems(survey).map((problem): Problem => ({ state: 'degraded', ...problem })),
   ];
   return {

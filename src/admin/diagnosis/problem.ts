@@ -1,4 +1,4 @@
-import { escapeText, formatDuration } from '../../base/index.js';
+import { escapeText, formatDuration, type RpcCode } from '../../base/index.js';
 import type { Survey } from '../ask-directors.js';
 
 /** Something that is wrong with a cluster, and what to do about it. */
@@ -9,6 +9,28 @@ export interface Problem {
   readonly todo: string;
   /** When it began, in milliseconds since the epoch; missing if that is unknown. */
   readonly sinceMs?: number | undefined;
+  /** Set if the problem is that the calls of a method fail. */
+  readonly calls?: FailingCalls | undefined;
+}
+
+/** The recent calls of a method, on the workers where they fail. Mistakes of callers do not count as failures. */
+export interface FailingCalls {
+  readonly method: string;
+  readonly workers: readonly string[];
+  readonly failed: number;
+  readonly total: number;
+  /** The most frequent first. */
+  readonly codes: readonly { readonly code: RpcCode; readonly count: number }[];
+  readonly latest: {
+    readonly worker: string;
+    readonly code: RpcCode;
+    /** In milliseconds since the epoch. */
+    readonly atMs: number;
+    /** Missing unless the reader may administer the cluster. It is untrusted text. */
+    readonly message?: string | undefined;
+    /** The id of its entry in the worker's log, if it has one. */
+    readonly failureId?: string | undefined;
+  };
 }
 
 /** What will become a problem unless an operator acts. Warnings do not affect the verdict. */
@@ -27,10 +49,14 @@ export function formatSize({ answering }: Survey): string {
   return `${plural(answering.length, 'director')} and ${plural(answering[0]?.status.workers.active ?? 0, 'worker')}`;
 }
 
-/** One line for a terminal. */
-export function formatProblem(label: string, { what, todo, sinceMs }: Warning, wallMs: number): string {
-  const age = sinceMs === undefined ? '' : ` (began ${formatDuration(Math.max(0, wallMs - sinceMs))} ago)`;
-  return escapeText(`${label}: ${what}${age}: ${todo}`);
+/** One line for a terminal, and a second one with the latest error of failing calls. */
+export function formatProblem(label: string, { what, todo, sinceMs, calls }: Warning, wallMs: number): string {
+  const ago = (atMs: number): string => `${formatDuration(Math.max(0, wallMs - atMs))} ago`;
+  const line = escapeText(`${label}: ${what}${sinceMs === undefined ? '' : ` (began ${ago(sinceMs)})`}: ${todo}`);
+  if (calls === undefined) return line;
+  const { worker, atMs, code, message = '(only administrators see its message)' } = calls.latest;
+  const latest = `the latest on ${worker}, ${ago(atMs)}: ${code}: ${message}`;
+  return `${line}\n  ${calls.failed} of ${calls.total} recent calls have failed, ${escapeText(latest)}`;
 }
 
 /** Shortens a list for human readers: of the problems with the same remedy, it keeps the first few and counts the rest. */

@@ -4,6 +4,7 @@ import type { ClusterSnapshot } from '../snapshot.js';
 import { ClusterMap } from './cluster-map.js';
 import { escapeAllText } from './escape.js';
 import { Events } from './events.js';
+import { FailingCalls } from './failing-calls.js';
 import { plural } from './format.js';
 import { Groups } from './groups.js';
 import { Keys } from './keys.js';
@@ -47,6 +48,7 @@ function Page() {
   useEffect(() => follow((change) => setState((before) => ({ ...before, ...change }))), [attempt]);
   const { snapshot, history, connection } = state;
   if (connection === 'unauthorized') return <SignIn onToken={() => setAttempt(attempt + 1)} />;
+  const failing = snapshot?.verdict.problems.flatMap(({ calls }) => calls ?? []) ?? [];
   return (
     <>
       <VerdictLine state={state} />
@@ -59,10 +61,11 @@ function Page() {
             <Traffic history={history} sample={sampleOf(snapshot)} />
           </div>
           <div class="column">
-            <Workers nodes={snapshot.nodes} nodesLeftOut={snapshot.nodesLeftOut} history={history} />
+            <FailingCalls failing={failing} />
+            <Workers failing={failing} nodes={snapshot.nodes} nodesLeftOut={snapshot.nodesLeftOut} history={history} />
             <Queues queues={snapshot.queues} />
             <StoredWorkPanels hasActions={snapshot.hasActions} />
-            <Methods methods={snapshot.methods} sample={sampleOf(snapshot)} />
+            <Methods methods={snapshot.methods} failing={failing} sample={sampleOf(snapshot)} />
             <Keys access={snapshot.metadata} />
           </div>
         </main>

@@ -1,5 +1,8 @@
+import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
-import { clockTime } from './format.js';
+import type { ProblemView } from '../snapshot.js';
+import { ErrorLink } from './failing-calls.js';
+import { clockTime, dateTime } from './format.js';
 import type { LiveState } from './live.js';
 
 const WORDS = { well: 'Healthy', degraded: 'Degraded', down: 'Down' } as const;
@@ -30,17 +33,7 @@ export function VerdictLine({ state: { snapshot, connection, trouble } }: { read
         {problems.length === 0 ? (
           <StatusLine level={state} word={WORDS[state]} text={summary} />
         ) : (
-          problems
-            .slice(0, SHOWN_MAX)
-            .map((problem) => (
-              <StatusLine
-                key={problem.what}
-                level={problem.state}
-                word={WORDS[problem.state]}
-                text={problem.what}
-                todo={problem.todo}
-              />
-            ))
+          problems.slice(0, SHOWN_MAX).map((problem) => <ProblemLine key={problem.what} problem={problem} />)
         )}
         {problems.length > SHOWN_MAX && <p class="note">and {problems.length - SHOWN_MAX} more problems</p>}
         {snapshot.fallbacks.slice(0, SHOWN_MAX).map(({ what, todo }) => (
@@ -54,13 +47,24 @@ export function VerdictLine({ state: { snapshot, connection, trouble } }: { read
   );
 }
 
+function ProblemLine({ problem: { state, what, todo, sinceMs, calls } }: { readonly problem: ProblemView }) {
+  return (
+    <StatusLine level={state} word={WORDS[state]} text={what} todo={todo}>
+      {sinceMs !== undefined && <span class="since"> since {dateTime(sinceMs)}</span>}{' '}
+      {calls !== undefined && <ErrorLink method={calls.method}>Show the error</ErrorLink>}
+    </StatusLine>
+  );
+}
+
 export function StatusLine(props: {
   readonly level: 'well' | 'degraded' | 'down';
   readonly word: string;
   readonly text: string;
   readonly todo?: string;
+  /** Follows the text. */
+  readonly children?: ComponentChildren;
 }) {
-  const { level, word, text, todo } = props;
+  const { level, word, text, todo, children } = props;
   return (
     <p class={`verdict ${level}`}>
       <strong>
@@ -70,6 +74,7 @@ export function StatusLine(props: {
         {word}
       </strong>{' '}
       <span class="what">{withCode(text)}</span>
+      {children}
       {todo !== undefined && <span class="todo">{withCode(`→ ${todo}`)}</span>}
     </p>
   );

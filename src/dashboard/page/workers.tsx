@@ -1,7 +1,8 @@
 import { Fragment } from 'preact';
 import { useState } from 'preact/hooks';
-import type { ClusterHistory, NodeView, WorkerHistory } from '../snapshot.js';
+import type { ClusterHistory, FailingCallsView, NodeView, WorkerHistory } from '../snapshot.js';
 import { Chart, Sparkline } from './chart.js';
+import { ErrorLink } from './failing-calls.js';
 import { ms, percent, plural, rate } from './format.js';
 import { Mark, Panel, Table } from './panel.js';
 
@@ -16,14 +17,17 @@ const FIGURES = [
 export function Workers(props: {
   readonly nodes: readonly NodeView[];
   readonly nodesLeftOut: number;
+  readonly failing: readonly FailingCallsView[];
   readonly history: ClusterHistory | undefined;
 }) {
-  const { nodes, nodesLeftOut, history } = props;
+  const { nodes, nodesLeftOut, failing, history } = props;
   const [open, setOpen] = useState<string | undefined>(undefined);
   const [isExpanded, setIsExpanded] = useState(false);
+  const failingOn = ({ id }: NodeView) => failing.find(({ workers }) => workers.includes(id))?.method;
+  const isUnhealthy = (node: NodeView): boolean => (problemOf(node) ?? failingOn(node)) !== undefined;
   const workers = nodes
     .filter(({ role }) => role === 'worker')
-    .sort((a, b) => Number(problemOf(b) !== undefined) - Number(problemOf(a) !== undefined));
+    .sort((a, b) => Number(isUnhealthy(b)) - Number(isUnhealthy(a)));
   const shown = isExpanded ? workers : workers.slice(0, COLLAPSED_ROWS);
   return (
     <Panel id="workers" title="Workers" note="now and over the last hour">
@@ -33,6 +37,7 @@ export function Workers(props: {
           <Fragment key={worker.id}>
             <Row
               worker={worker}
+              failingMethod={failingOn(worker)}
               history={history?.workers[worker.id]}
               isOpen={open === worker.id}
               onOpen={() => setOpen(open === worker.id ? undefined : worker.id)}
@@ -57,11 +62,12 @@ export function Workers(props: {
 
 function Row(props: {
   readonly worker: NodeView;
+  readonly failingMethod: string | undefined;
   readonly history: WorkerHistory | undefined;
   readonly isOpen: boolean;
   readonly onOpen: () => void;
 }) {
-  const { worker, history, isOpen, onOpen } = props;
+  const { worker, failingMethod, history, isOpen, onOpen } = props;
   const trouble = problemOf(worker);
   return (
     <tr class={trouble === undefined ? '' : 'trouble'}>
@@ -70,6 +76,11 @@ function Row(props: {
           {worker.id}
         </button>
         {trouble !== undefined && <Mark level="bad">{trouble}</Mark>}
+        {failingMethod !== undefined && (
+          <ErrorLink method={failingMethod}>
+            <Mark level="bad">calls fail</Mark>
+          </ErrorLink>
+        )}
         {worker.state === 'draining' && <span class="note"> draining</span>}
       </th>
       {FIGURES.map((figure) => (

@@ -42,7 +42,7 @@ export async function openDirectorHttp(
     events: () => status.cluster()?.events.latest() ?? [],
     status: () => director.status(),
     members: () => membersOf(status),
-    activity: () => reporter.activity(),
+    activity: () => reporter.activity(true),
     metadata: () => status.cluster()?.userMetadata,
     jobs: (certificate, signal) => {
       const jobs = status.cluster()?.jobs;
