@@ -1,7 +1,7 @@
 /**
- * Takes the picture of the dashboard from a local cluster under load: `npm run book:dashboard -- [SECONDS]` (builds
- * first). The default of 300 seconds fills the charts. It needs Chromium, on `PATH` or in `CHROME_PATH`, and an idle
- * machine, because the round-trip times include waiting for a core.
+ * Takes the picture of the dashboard from a local cluster under load, in which one method fails:
+ * `npm run book:dashboard -- [SECONDS]` (builds first). The default of 300 seconds fills the charts. It needs Chromium, on `PATH`
+ * or in `CHROME_PATH`, and an idle machine, because the round-trip times include waiting for a core.
  */
 import { spawn } from 'node:child_process';
 import { randomBytes, randomInt } from 'node:crypto';
@@ -44,7 +44,7 @@ try {
     await sleep(Math.min(left, 30) * 1_000);
   }
   const page = await browser.open(dashboard, 1_280);
-  for (const panel of ['#queues', '#jobs', '#actors', '#schedules', '#traffic .u-legend'])
+  for (const panel of ['#failing', '#queues', '#jobs', '#actors', '#schedules', '#traffic .u-legend'])
     await page.waitForSelector(panel);
   // Rates need two polls.
   await sleep(5_000);
@@ -79,6 +79,10 @@ async function storeKeysAndJobs() {
   await transcode.all(Array.from({ length: 2 * seconds }, (_, at) => ({ input: `${at}.mp4` })));
 }
 
+function ignoreHandlerFailure(error) {
+  if (error.reason !== 'HANDLER_FAILED') throw error;
+}
+
 function startLoad(signal) {
   const repeat = async (pauseMs, call) => {
     while (!signal.aborted) {
@@ -88,6 +92,7 @@ function startLoad(signal) {
   };
   const image = randomBytes(2_000);
   for (let caller = 0; caller < 3; caller++) void repeat(50, () => client.service(Search).query('tea'));
+  void repeat(300, () => client.service(Search).suggest('tea').catch(ignoreHandlerFailure));
   // There are more callers than slots, so some of them wait.
   for (let caller = 0; caller < 12; caller++)
     void repeat(0, () => client.service(Media).resize(image, { priority: 'bulk' }));

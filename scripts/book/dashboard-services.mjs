@@ -4,7 +4,7 @@ import { defineService, implement, RpcError, unary } from 'flotilla-rpc';
 import { defineActor, implementActor } from 'flotilla-rpc/actors';
 import { schedule } from 'flotilla-rpc/schedule';
 
-export const Search = defineService('search', { query: unary({ idempotent: true }) });
+export const Search = defineService('search', { query: unary({ idempotent: true }), suggest: unary() });
 export const Media = defineService('media', {
   resize: unary({ idempotent: true, concurrency: 2 }),
   transcode: unary({ idempotent: true, concurrency: 1 }),
@@ -13,7 +13,14 @@ export const Cart = defineActor('cart', { add: unary() });
 
 const workFor = (meanMs) => sleep(meanMs * (0.5 + Math.random()));
 
-export const search = implement(Search, { query: () => workFor(5) });
+export const search = implement(Search, {
+  query: () => workFor(5),
+  async suggest() {
+    await workFor(5);
+    if (Math.random() < 0.7) return;
+    throw new Error('cannot read the suggestions', { cause: new Error('connect ECONNREFUSED 10.0.3.7:6379') });
+  },
+});
 export const media = implement(Media, {
   resize: () => workFor(500),
   async transcode(file) {
