@@ -71,7 +71,7 @@ async function runStatus(flags: StatusFlags): Promise<number> {
     ];
     if (nodesLeftOut > 0) {
       notes.push(
-        `NOTE: CPU starvation, certificates and transports were checked on ${queried.length} of ${formatCount(members.length)} nodes: --all checks every node`,
+        `NOTE: failing calls, CPU starvation, certificates and transports were checked on ${queried.length} of ${formatCount(members.length)} nodes: --all checks every node`,
       );
     }
     const verdict = [formatVerdict(problems, survey, wallMs), ...notes].join('\n');

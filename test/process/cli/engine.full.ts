@@ -63,9 +63,7 @@ describe('flotilla engine build', () => {
 
   it('builds once into the cache, with the notices of the linked crates, and doctor then reports the addon', async () => {
     const doctor = async () => (await sandbox.run(['doctor'], { env })).stdout;
-    expect(await doctor()).to.match(
-      /^tip +QUIC engine of this machine: .*not built.*\n +run `flotilla engine build`/m,
-    );
+    expect(await doctor()).to.match(/^tip +QUIC engine of this machine: .*not built.*\n +run `flotilla engine build`/m);
     const file = addonPath(addons, PLATFORM, 'one');
     expect(await build()).to.include({
       code: 0,
