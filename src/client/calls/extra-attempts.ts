@@ -115,7 +115,7 @@ export class ExtraAttempts {
       },
       reject: (error) => {
         end();
-        recordFailure(env, loop.method, worker, error);
+        recordFailure(env, loop.method, worker, error, loop.picker);
         if (!call.isSettled) this.onFailure(error, worker);
       },
     };

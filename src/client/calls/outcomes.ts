@@ -1,6 +1,8 @@
 /** What the outcome of an attempt says about its worker. */
 import { REASONS, RpcError, SERVER_FAULTS } from '../../base/index.js';
 import { isQueueTimeout, isShed, lossBehind, type MethodRef, unreadyReasonOf } from '../../rpc/index.js';
+import type { MethodLoad } from '../balancing/load.js';
+import { isHealthy } from '../balancing/route.js';
 import type { RemoteWorker } from '../workers/remote-worker.js';
 import { isAnswer } from '../workers/worker-probe.js';
 import type { CallEnvironment } from './environment.js';
@@ -38,12 +40,22 @@ export function recordFailure(
   const isKeyed = picker?.mode === 'owner' || picker?.call.options?.hashKey !== undefined;
   const load = isKeyed ? undefined : env.router.loadOf(method.name);
   if (REASONS[error.reason].againstPeer && !isExcused) {
-    if (picker?.isFailureCounted(worker) !== true && isNewFailure(error)) env.workers.countFailure(worker, load);
+    if (picker?.isFailureCounted(worker) !== true && isNewFailure(error)) countFailure(env, worker, load, picker);
   } else if (answered) {
     worker.outlier.failures = 0;
     if (isServerError(error)) load?.onFailure(worker);
   }
   if (error.reason === 'DRAINING') worker.setUnready(unreadyReasonOf(error) ?? worker.unready);
+}
+
+/**
+ * A failure counts towards an ejection only if another worker could have served the call. Otherwise an ejection would not
+ * help, and nothing shows that the worker is worse than others. A call without a picker is part of a broadcast.
+ */
+function countFailure(env: CallEnvironment, worker: RemoteWorker, load?: MethodLoad, picker?: Picker): void {
+  const possible = picker === undefined || picker.mode === 'owner' ? [] : picker.call.route().workers;
+  if (possible.some((other) => other !== worker && isHealthy(other))) env.workers.countFailure(worker, load);
+  else load?.onFailure(worker);
 }
 
 /** While the client is open, `CLOSED` means that the channel to one worker was closed. */

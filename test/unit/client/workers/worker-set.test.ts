@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import * as fc from 'fast-check';
 import { nodeId, RpcError } from '../../../../src/base/index.js';
+import type { ClusterClient } from '../../../../src/client/index.js';
 import { errorOf, type FakeChannel, FakeCluster, GET, PUT } from '../fake-cluster.js';
 
 describe('the workers of a cluster client', () => {
@@ -151,6 +152,23 @@ describe('the workers of a cluster client', () => {
     for (let n = 0; n < 100; n += 1) await call();
     expect(failures).to.be.within(6, 10);
   });
+
+  const pinned: [string, (client: ClusterClient) => Promise<unknown>][] = [
+    ['name one worker', (client) => client.unary(GET, {}, { worker: 'w1' })],
+    ['have a filter that only one worker matches', (client) => client.unary(GET, {}, { filter: 'id=w1' })],
+    ['go to all workers', (client) => client.callAllWorkers(GET.name, {})],
+  ];
+  for (const [which, call] of pinned) {
+    it(`are not ejected for calls that ${which}`, async () => {
+      const cluster = new FakeCluster({ workers: 2, settings: { retry: { attemptsMax: 1 } } });
+      let failures = 0;
+      cluster.channel('w1').auto = ({ settle }) => settle.reject(RpcError.of('HANDLER_FAILED', `sick ${++failures}`));
+      cluster.channel('w2').auto = ({ settle }) => settle.resolve('well');
+      for (let n = 0; n < 20; n += 1) await call(cluster.client).catch(() => undefined);
+      expect(failures).to.equal(20);
+      expect(cluster.env.workers.get(nodeId('w1'))?.outlier.ejections).to.equal(0);
+    });
+  }
 
   it('are readmitted immediately when no other one is left', async () => {
     const cluster = new FakeCluster({ workers: 2, settings: { retry: { attemptsMax: 1 } } });
