@@ -1,25 +1,34 @@
 import type { NodeHistory } from '../node/index.js';
-import type { NodeAnswer } from './node-answers.js';
 import type { ClusterHistory, TrafficColumn, WorkerHistory } from './snapshot.js';
 
-/** Aligns the last hour of the polled nodes on one time axis. */
-export function buildHistory(answers: readonly NodeAnswer[], nowMs: number, wallMs: number): ClusterHistory {
-  const known = answers.flatMap(({ member, activity, answeredMs = nowMs }) => {
-    if (activity === undefined) return [];
-    const { history } = activity;
+/** The figures that one process of a node has last reported. */
+export interface ProcessHistory {
+  /** Identifies the process. */
+  readonly key: string;
+  readonly id: string;
+  readonly role: string;
+  readonly history: NodeHistory;
+  readonly answeredMs: number;
+}
+
+/** Aligns the last hour of all processes on one time axis. Those of one worker share its columns. */
+export function buildHistory(processes: readonly ProcessHistory[], nowMs: number, wallMs: number): ClusterHistory {
+  const known = processes.flatMap(({ id, role, history, answeredMs }) => {
     const lateSteps = Math.floor((nowMs - answeredMs + history.ageMs) / history.stepMs);
-    return history.stepMs === STEP_MS ? [{ member, history, lateSteps }] : [];
+    return history.stepMs === STEP_MS ? [{ id, role, history, lateSteps }] : [];
   });
   const steps = Math.min(
     STEPS_MAX,
     Math.max(0, ...known.map(({ history, lateSteps }) => history.load.length + lateSteps)),
   );
-  const column = (history: NodeHistory, lateSteps: number, read: (at: number) => number): (number | null)[] => {
-    const first = steps - lateSteps - history.load.length;
+  const column = (own: typeof known, read: (history: NodeHistory, at: number) => number): (number | null)[] => {
     const values = new Array<number | null>(steps).fill(null);
-    for (let at = Math.max(0, first); at < Math.min(steps, steps - lateSteps); at += 1) {
-      const value = read(at - first);
-      if (Number.isFinite(value)) values[at] = rounded(value);
+    for (const { history, lateSteps } of own) {
+      const first = steps - lateSteps - history.load.length;
+      for (let at = Math.max(0, first); at < Math.min(steps, steps - lateSteps); at += 1) {
+        const value = read(history, at - first);
+        if (Number.isFinite(value)) values[at] = Math.max(values[at] ?? 0, rounded(value));
+      }
     }
     return values;
   };
@@ -35,7 +44,10 @@ export function buildHistory(answers: readonly NodeAnswer[], nowMs: number, wall
     }
     return Array.from(totals, rounded);
   };
-  const workers = known.filter(({ member }) => member.role === 'worker');
+  const workers = Map.groupBy(
+    known.filter(({ role }) => role === 'worker'),
+    ({ id }) => id,
+  );
   return {
     stepMs: STEP_MS,
     endMs: wallMs,
@@ -49,18 +61,15 @@ export function buildHistory(answers: readonly NodeAnswer[], nowMs: number, wall
       bulkBytes: sum('bulkBytes'),
     },
     workers: Object.fromEntries(
-      workers.map(({ member, history, lateSteps }): [string, WorkerHistory] => {
-        const of = (read: (at: number) => number) => column(history, lateSteps, read);
-        return [
-          member.id,
-          {
-            callsPerS: of((at) => perSecond((history.data[at] ?? 0) + (history.bulk[at] ?? 0))),
-            failuresPerS: of((at) => perSecond(history.failed[at])),
-            p99Ms: of((at) => history.p99Ms[at] ?? 0),
-            load: of((at) => history.load[at] ?? 0),
-          },
-        ];
-      }),
+      Array.from(workers, ([id, own]): [string, WorkerHistory] => [
+        id,
+        {
+          callsPerS: column(own, ({ data, bulk }, at) => perSecond((data[at] ?? 0) + (bulk[at] ?? 0))),
+          failuresPerS: column(own, ({ failed }, at) => perSecond(failed[at])),
+          p99Ms: column(own, ({ p99Ms }, at) => p99Ms[at] ?? 0),
+          load: column(own, ({ load }, at) => load[at] ?? 0),
+        },
+      ]),
     ),
   };
 }
@@ -81,3 +90,4 @@ function rounded(value: number): number {
 
 const STEP_MS = 15_000;
 const STEPS_MAX = 240;
+export const HISTORY_SPAN_MS = STEPS_MAX * STEP_MS;

@@ -110,7 +110,9 @@ export class Dashboard implements HttpPages {
       const hasActions = this.actionToken !== undefined;
       const nowMs = clock.nowMs();
       const isHistoryDue = nowMs - this.historyMs >= HISTORY_MS;
-      const history = isHistoryDue ? formatEvent('history', buildHistory(answers, nowMs, clock.wallMs())) : '';
+      const history = isHistoryDue
+        ? formatEvent('history', buildHistory(this.answers.histories(), nowMs, clock.wallMs()))
+        : '';
       if (isHistoryDue) this.historyMs = nowMs;
       this.endDenied();
       for (const [response, subscriber] of subscribers) {

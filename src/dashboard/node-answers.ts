@@ -6,9 +6,10 @@ import {
   reasonForSilence,
   sampleOfNodes,
 } from '../admin/index.js';
-import { nodeId, parseAddress, RpcError, waitAtMost } from '../base/index.js';
+import { FairTable, nodeId, parseAddress, RpcError, waitAtMost } from '../base/index.js';
 import { decodeNodeActivity, type NodeActivity, NodeService } from '../node/index.js';
 import { type ChannelTarget, methodRef } from '../rpc/index.js';
+import { HISTORY_SPAN_MS, type ProcessHistory } from './build-history.js';
 import type { DashboardSource } from './source.js';
 
 /** A node's latest answer. */
@@ -37,6 +38,8 @@ export class NodeAnswers {
   members: readonly ClusterMember[] = [];
   private readonly source: DashboardSource;
   private readonly answers = new Map<string, NodeAnswer>();
+  /** The last figures of processes that have restarted or left. */
+  private readonly ended = new FairTable<string, ProcessHistory>(ENDED_MAX);
   private running = 0;
 
   constructor(source: DashboardSource) {
@@ -46,6 +49,15 @@ export class NodeAnswers {
   /** The answers of the polled members, in member order. */
   list(): NodeAnswer[] {
     return [...this.answers.values()];
+  }
+
+  /** The figures of the polled processes and of those that have ended, oldest first. */
+  histories(): ProcessHistory[] {
+    const oldestMs = this.source.clock.nowMs() - HISTORY_SPAN_MS;
+    for (const [key, { answeredMs }] of this.ended.entries()) if (answeredMs < oldestMs) this.ended.delete(key);
+    const polled = this.list().flatMap((answer) => historyOf(answer) ?? []);
+    // A worker that has only lost its lease comes back with the same figures.
+    return [...new Map([...this.ended.entries(), ...polled.map((each) => [each.key, each] as const)]).values()];
   }
 
   /** Polls the directors and the least recently polled workers, and waits briefly for their answers. */
@@ -59,6 +71,7 @@ export class NodeAnswers {
       const known = before.get(key);
       this.answers.set(key, known === undefined ? newAnswer(member) : Object.assign(known, { member }));
     }
+    for (const [key, answer] of before) if (!present.has(key)) this.keepFigures(answer);
     const nowMs = this.source.clock.nowMs();
     const due = this.list()
       .filter(({ isPending }) => !isPending)
@@ -69,6 +82,11 @@ export class NodeAnswers {
     const isFirst = due.some(({ answeredMs, error }) => answeredMs === undefined && error === undefined);
     const asking = Promise.all(due.map((answer) => this.ask(answer, nowMs)));
     await waitAtMost(this.source.clock, isFirst ? TIMEOUT_MS : GRACE_MS, asking);
+  }
+
+  private keepFigures(answer: NodeAnswer): void {
+    const figures = historyOf(answer);
+    if (figures !== undefined && figures.history.load.length > 0) this.ended.set(figures.id, figures.key, figures);
   }
 
   private async ask(answer: NodeAnswer, nowMs: number): Promise<void> {
@@ -93,6 +111,7 @@ export class NodeAnswers {
       ]);
       const mismatch = status && clusterMismatch(status, source.status().clusterId);
       if (mismatch !== undefined) throw mismatch;
+      if (answer.activity?.startedWallMs !== activity.startedWallMs) this.keepFigures(answer);
       accept(answer, source.clock.nowMs(), activity, status);
     } catch (error) {
       const silence = RpcError.from(error);
@@ -102,6 +121,11 @@ export class NodeAnswers {
       this.running -= 1;
     }
   }
+}
+
+function historyOf({ member: { id, role }, activity, answeredMs }: NodeAnswer): ProcessHistory | undefined {
+  if (activity === undefined || answeredMs === undefined) return undefined;
+  return { key: `${role} ${id} ${activity.startedWallMs}`, id, role, history: activity.history, answeredMs };
 }
 
 function newAnswer(member: ClusterMember): NodeAnswer {
@@ -121,3 +145,5 @@ const TIMEOUT_MS = 1_500;
 const GRACE_MS = 250;
 /** The maximum number of concurrent polls. In a larger cluster each worker is polled less often. */
 const ASKED_MAX = 64;
+/** As many as are polled. Each takes about 20 kB. */
+const ENDED_MAX = 200;

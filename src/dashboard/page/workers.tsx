@@ -13,7 +13,7 @@ const FIGURES = [
   { column: 'load', title: 'Load', now: ({ load }: NodeView) => percent(load), format: percent, top: 1 },
 ] as const;
 
-/** Each worker with its last hour. Unhealthy workers come first. */
+/** Each worker with its last hour. Unhealthy workers come first, and those that are gone last. */
 export function Workers(props: {
   readonly nodes: readonly NodeView[];
   readonly nodesLeftOut: number;
@@ -28,29 +28,36 @@ export function Workers(props: {
   const workers = nodes
     .filter(({ role }) => role === 'worker')
     .sort((a, b) => Number(isUnhealthy(b)) - Number(isUnhealthy(a)));
-  const shown = isExpanded ? workers : workers.slice(0, COLLAPSED_ROWS);
+  const ids = new Set(workers.map(({ id }) => id));
+  const gone = Object.keys(history?.workers ?? {}).filter((id) => !ids.has(id));
+  const rows = [
+    ...workers.map((worker) => ({ id: worker.id, worker })),
+    ...gone.map((id) => ({ id, worker: undefined })),
+  ];
+  const shown = isExpanded ? rows : rows.slice(0, COLLAPSED_ROWS);
   return (
     <Panel id="workers" title="Workers" note="now and over the last hour">
       {workers.length === 0 && <Mark level="bad">no worker is registered</Mark>}
       <Table columns={['Worker', ...FIGURES.map(({ title }) => title)]}>
-        {shown.map((worker) => (
-          <Fragment key={worker.id}>
+        {shown.map(({ id, worker }) => (
+          <Fragment key={id}>
             <Row
+              id={id}
               worker={worker}
-              failingMethod={failingOn(worker)}
-              history={history?.workers[worker.id]}
-              isOpen={open === worker.id}
-              onOpen={() => setOpen(open === worker.id ? undefined : worker.id)}
+              failingMethod={worker && failingOn(worker)}
+              history={history?.workers[id]}
+              isOpen={open === id}
+              onOpen={() => setOpen(open === id ? undefined : id)}
             />
-            <Reason worker={worker} />
-            <Tags worker={worker} isOpen={open === worker.id} />
-            {open === worker.id && history !== undefined && <Details worker={worker} history={history} />}
+            {worker !== undefined && <Reason worker={worker} />}
+            {worker !== undefined && <Tags worker={worker} isOpen={open === id} />}
+            {open === id && history !== undefined && <Details id={id} worker={worker} history={history} />}
           </Fragment>
         ))}
       </Table>
-      {workers.length > COLLAPSED_ROWS && (
+      {rows.length > COLLAPSED_ROWS && (
         <button type="button" onClick={() => setIsExpanded(!isExpanded)}>
-          {isExpanded ? 'Show fewer' : `Show all ${workers.length}`}
+          {isExpanded ? 'Show fewer' : `Show all ${rows.length}`}
         </button>
       )}
       {nodesLeftOut > 0 && (
@@ -61,19 +68,21 @@ export function Workers(props: {
 }
 
 function Row(props: {
-  readonly worker: NodeView;
+  readonly id: string;
+  /** Missing for a worker that is gone. */
+  readonly worker: NodeView | undefined;
   readonly failingMethod: string | undefined;
   readonly history: WorkerHistory | undefined;
   readonly isOpen: boolean;
   readonly onOpen: () => void;
 }) {
-  const { worker, failingMethod, history, isOpen, onOpen } = props;
-  const trouble = problemOf(worker);
+  const { id, worker, failingMethod, history, isOpen, onOpen } = props;
+  const trouble = worker && problemOf(worker);
   return (
     <tr class={trouble === undefined ? '' : 'trouble'}>
       <th scope="row">
         <button type="button" class="open" aria-expanded={isOpen} onClick={onOpen}>
-          {worker.id}
+          {id}
         </button>
         {trouble !== undefined && <Mark level="bad">{trouble}</Mark>}
         {failingMethod !== undefined && (
@@ -81,16 +90,17 @@ function Row(props: {
             <Mark level="bad">calls fail</Mark>
           </ErrorLink>
         )}
-        {worker.state === 'draining' && <span class="note"> draining</span>}
+        {worker?.state === 'draining' && <span class="note"> draining</span>}
+        {worker === undefined && <span class="note"> gone</span>}
       </th>
       {FIGURES.map((figure) => (
         <td key={figure.column}>
           <Sparkline
             values={history?.[figure.column]}
             {...('top' in figure ? { top: figure.top } : {})}
-            label={`${figure.title} of ${worker.id} in the last hour`}
+            label={`${figure.title} of ${id} in the last hour`}
           />
-          <span class="figure">{figure.now(worker)}</span>
+          <span class="figure">{worker === undefined ? '–' : figure.now(worker)}</span>
         </td>
       ))}
     </tr>
@@ -122,21 +132,28 @@ function Tags({ worker, isOpen }: { readonly worker: NodeView; readonly isOpen: 
 }
 
 /** The last hour of one worker in charts with axes. */
-function Details({ worker, history }: { readonly worker: NodeView; readonly history: ClusterHistory }) {
-  const own = history.workers[worker.id];
+function Details(props: {
+  readonly id: string;
+  readonly worker: NodeView | undefined;
+  readonly history: ClusterHistory;
+}) {
+  const { id, worker, history } = props;
+  const own = history.workers[id];
   const { endMs, stepMs } = history;
   return (
     <tr class="details">
       <td colSpan={FIGURES.length + 1}>
-        <p class="note">
-          {worker.address}, version {worker.version ?? 'unknown'}, {worker.inFlight ?? 0} calls in flight
-        </p>
+        {worker !== undefined && (
+          <p class="note">
+            {worker.address}, version {worker.version ?? 'unknown'}, {worker.inFlight ?? 0} calls in flight
+          </p>
+        )}
         {own !== undefined && (
           <div class="charts">
             {FIGURES.map(({ column, title, format }) => (
               <Chart
                 key={column}
-                label={`${title} of ${worker.id}`}
+                label={`${title} of ${id}`}
                 endMs={endMs}
                 stepMs={stepMs}
                 series={[{ label: title, values: own[column], format }]}

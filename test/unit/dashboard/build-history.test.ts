@@ -1,14 +1,13 @@
 import { expect } from 'chai';
-import { buildHistory } from '../../../src/dashboard/build-history.js';
-import type { NodeAnswer } from '../../../src/dashboard/node-answers.js';
+import { buildHistory, type ProcessHistory } from '../../../src/dashboard/build-history.js';
 
 const BYTES = ['controlBytes', 'dataBytes', 'bulkBytes'];
 const NAMES = ['control', 'data', 'bulk', 'failed', 'p50Ms', 'p99Ms', 'load', 'delayMs', ...BYTES];
 
-function worker(id: string, values: readonly number[], ageMs: number, answeredMs = 100_000): NodeAnswer {
+function worker(id: string, values: readonly number[], ageMs: number, answeredMs = 100_000): ProcessHistory {
   const columns = Object.fromEntries(NAMES.map((name) => [name, values]));
-  const activity = { history: { stepMs: 15_000, ageMs, ...columns } };
-  return { member: { id, role: 'worker' }, activity, answeredMs } as unknown as NodeAnswer;
+  const history = { stepMs: 15_000, ageMs, ...columns } as ProcessHistory['history'];
+  return { key: id, id, role: 'worker', history, answeredMs };
 }
 
 describe('the last hour of a cluster', () => {
@@ -22,6 +21,16 @@ describe('the last hour of a cluster', () => {
     expect(workers.w2?.callsPerS).to.deep.equal([null, null, 8]);
     expect(workers.w3?.callsPerS).to.deep.equal([10, 12, null]);
     expect(classes.data).to.deep.equal([6, 8, 7]);
+  });
+
+  it('shows the processes of a restarted worker in the same columns, and in the sums', () => {
+    const { classes, workers } = buildHistory(
+      [worker('w1', [15, 30], 1_000, 70_000), worker('w1', [60], 1_000)],
+      100_000,
+      0,
+    );
+    expect(workers.w1?.callsPerS).to.deep.equal([2, 4, null, 8]);
+    expect(classes.data).to.deep.equal([1, 2, 0, 4]);
   });
 
   it('has no steps before the first figures', () => {
