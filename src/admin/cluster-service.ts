@@ -58,10 +58,8 @@ export interface ClusterStatus {
   readonly tagQueues?: readonly QueueStatus[] | undefined;
   /** Jobs without a worker, and tight shares of the job quota. Only the leader has it, and only if there are any. */
   readonly jobObstacles?: JobObstacles | undefined;
-  /** Workers that this director's clients have temporarily ejected after consecutive failed calls. */
-  readonly ejections?:
-    | readonly { readonly worker: string; readonly client: string; readonly atMs: number }[]
-    | undefined;
+  /** The latest events, newest first. A caller without the permission `administer` gets only the restarts of workers. */
+  readonly events?: readonly ClusterEvent[] | undefined;
   /** Workers that this director removed because their certificates expired. */
   readonly expiredWorkers?: readonly string[] | undefined;
   /**
@@ -75,6 +73,31 @@ export interface ClusterStatus {
   readonly inFlight: number;
   /** Counters of the director's RPC server and endpoint, by name. */
   readonly counters: Readonly<Record<string, number>>;
+}
+
+export interface ClusterEvent {
+  /** Unique among the events of one answer. */
+  readonly id: string;
+  /** In milliseconds since the epoch. */
+  readonly atMs: number;
+  /** Such as `joined`, `failed`, `restarted` or `outage`. */
+  readonly type: string;
+  /** A sentence without its full stop. */
+  readonly text: string;
+  /** Set for the type `restarted`. */
+  readonly restart?: WorkerRestart | undefined;
+}
+
+/** A worker's process has taken the place of one that did not drain. Times are in milliseconds since the epoch. */
+export interface WorkerRestart {
+  readonly worker: string;
+  /** The id of the process before it. */
+  readonly previous: string;
+  /** The number of restarts in this series, and the time of the first. */
+  readonly count: number;
+  readonly sinceMs: number;
+  /** The series ends if the worker stays up until then. */
+  readonly untilMs: number;
 }
 
 /** The queue of a method, summed over all clients. The figures of clients are up to 2 s old. */

@@ -13,6 +13,7 @@ export type { DirectorCaller } from './cluster-admin.js';
 export { type AdminOptions, ClusterAdmin, type MembershipChange } from './cluster-admin.js';
 export {
   type BackupStatus,
+  type ClusterEvent,
   type ClusterMember,
   ClusterService,
   type ClusterStatus,
@@ -22,6 +23,7 @@ export {
   type MetadataStatus,
   type QueueStatus,
   type WaitingGroup,
+  type WorkerRestart,
 } from './cluster-service.js';
 export { certificateAdvice } from './diagnosis/certificates.js';
 export { type Diagnosis, diagnose, type Observation } from './diagnosis/diagnose.js';

@@ -16,7 +16,6 @@ import { type NodeActivity, userCalls } from '../node/index.js';
 import type { NodeAnswer } from './node-answers.js';
 import type {
   ClusterSnapshot,
-  EventView,
   GroupMemberView,
   GroupView,
   MethodView,
@@ -52,19 +51,8 @@ export function buildSnapshot(
     methods: methodsOf(members, answers, reports),
     queues: (own.queues ?? []).slice(0, METHODS_MAX),
     groups: groupsOf(recent),
-    events: eventsOf(source.events(), answers),
+    events: own.events ?? [],
   };
-}
-
-/** Merges this director's events with the ejections that clients reported to any director. */
-function eventsOf(events: readonly EventView[], answers: readonly NodeAnswer[]): EventView[] {
-  const ejections = answers.flatMap(({ status, member }) =>
-    (status?.ejections ?? []).map(({ worker, client, atMs }, at): EventView => {
-      const text = `client ${client} has temporarily ejected worker ${worker} after consecutive failed calls`;
-      return { id: `${member.id} ${atMs} ${at}`, atMs, type: 'ejected', text };
-    }),
-  );
-  return [...events, ...ejections].sort((a, b) => b.atMs - a.atMs).slice(0, EVENTS_MAX);
 }
 
 /** An old answer alone proves nothing, because the node may not have been polled since. */
@@ -239,7 +227,6 @@ function durationsOf(answers: readonly NodeAnswer[], node: string, name: string)
 
 /** How long the last answer of a node is shown although its polls fail. */
 const SILENT_MS = 6_000;
-const EVENTS_MAX = 100;
 const PATH_NODES_MAX = 24;
 const PARTITIONED_PAIRS_MAX = 16;
 const METHODS_MAX = 200;

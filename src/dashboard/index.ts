@@ -3,7 +3,7 @@ export type { ChildrenQuery, JobReader, JobsQuery } from './job-requests.js';
 export { reportHtml } from './report-html.js';
 export type { ReportChart, ReportPage, ReportTable } from './report-page.js';
 export type {
-  EventView,
+  EventType,
   JobAction,
   JobDetails,
   JobErrorView,

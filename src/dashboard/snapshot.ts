@@ -150,7 +150,8 @@ export interface EventView {
   /** Unique among events. */
   readonly id: string;
   readonly atMs: number;
-  readonly type: EventType;
+  /** An {@link EventType}, or one that a newer director has written. */
+  readonly type: string;
   /** A sentence without its full stop. */
   readonly text: string;
 }
@@ -160,10 +161,12 @@ export type EventType =
   | 'left'
   | 'suspected'
   | 'failed'
+  | 'restarted'
   | 'unready'
   | 'recovered'
   | 'elected'
   | 'leaderless'
+  | 'outage'
   | 'ejected'
   | 'rotated'
   | 'partition';
@@ -181,7 +184,7 @@ export interface ClusterHistory {
 
 export type TrafficColumn = 'control' | 'data' | 'bulk' | 'controlBytes' | 'dataBytes' | 'bulkBytes';
 
-/** Missing values are `null`: the worker was not running yet. */
+/** Missing values are `null`: the worker was not running. */
 export interface WorkerHistory {
   readonly callsPerS: readonly (number | null)[];
   readonly failuresPerS: readonly (number | null)[];

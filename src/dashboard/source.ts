@@ -4,7 +4,7 @@ import type { Metadata } from '../metadata/index.js';
 import type { NodeActivity } from '../node/index.js';
 import type { CallPeer, ChannelPool, ForbiddenCall } from '../rpc/index.js';
 import type { JobReader } from './job-requests.js';
-import type { EventView, JobAction } from './snapshot.js';
+import type { JobAction } from './snapshot.js';
 
 /** What the dashboard needs from the director that serves it. */
 export interface DashboardSource {
@@ -13,8 +13,6 @@ export interface DashboardSource {
   readonly logger: Logger;
   /** Calls to the other nodes. The director closes the pool. */
   readonly channels: ChannelPool;
-  /** The most recent cluster events, newest first. */
-  events(): readonly EventView[];
   status(): ClusterStatus;
   members(): readonly ClusterMember[];
   activity(): NodeActivity;

@@ -1,3 +1,4 @@
+import { ADMINISTER } from '../access/index.js';
 import {
   type ClusterMember,
   ClusterService,
@@ -32,7 +33,11 @@ export interface ClusterHandlersDependencies {
 /** Serves `flotilla.cluster`. */
 export function implementCluster(deps: ClusterHandlersDependencies): Implementation {
   return implement(ClusterService, {
-    status: () => statusOf(deps),
+    status: (_request, { peer }) => {
+      const status = statusOf(deps);
+      // Every node can see restarts in the registry, but not the names and troubles of other clients.
+      return peer.may(ADMINISTER) ? status : { ...status, events: status.events?.filter(({ restart }) => restart) };
+    },
     members: () => ({ members: membersOf(deps, DETAILS_BYTES_MAX) }),
   });
 }
@@ -86,7 +91,7 @@ export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
 function failuresObservedBy(
   cluster: ClusterRuntime | undefined,
   { endpoint: { trust }, clock }: ClusterHandlersDependencies['runtime'],
-): Pick<ClusterStatus, 'missing' | 'ejections' | 'expiredWorkers' | 'lostWorkers' | 'jobObstacles'> {
+): Pick<ClusterStatus, 'missing' | 'events' | 'expiredWorkers' | 'lostWorkers' | 'jobObstacles'> {
   if (cluster === undefined) return {};
   const { reports, certificates, registry, gossip } = cluster;
   const { workers } = registry.snapshot();
@@ -95,7 +100,6 @@ function failuresObservedBy(
     served ??= new Set(workers.flatMap(({ methods }) => methods.map(({ name }) => name)));
     return served.has(method);
   });
-  const { ejections } = reports;
   const expiredWorkers = certificates.expired(workers, trust.denied);
   // After a snapshot install, the registry does not show which workers left gracefully.
   const lost = cluster.lostWorkers.list().filter(({ id }) => gossip.node?.member(id)?.state !== 'left');
@@ -108,7 +112,7 @@ function failuresObservedBy(
   return {
     ...(jobObstacles === undefined ? {} : { jobObstacles }),
     ...(missing.length === 0 ? {} : { missing }),
-    ...(ejections.length === 0 ? {} : { ejections }),
+    events: cluster.events.latest(),
     ...(expiredWorkers.length === 0 ? {} : { expiredWorkers }),
     ...(lostWorkers.length === 0 ? {} : { lostWorkers }),
   };

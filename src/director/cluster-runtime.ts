@@ -252,7 +252,7 @@ export class ClusterRuntime {
     const backup = () => this.backup();
     const { backups: settings } = deps;
     this.backups = new ScheduledBackups({ node, clusterId, settings, dataDir, backup, metadata, clock, logger });
-    this.events = new EventLog({ cluster: this, clock, logger });
+    this.events = new EventLog({ cluster: this, node, clock, logger });
     this.jobs = this.makeJobs();
     this.housekeeping = startHousekeeping(this, deps);
     this.liveness.followRegistry(this.registry);

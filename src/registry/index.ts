@@ -15,5 +15,5 @@ export { RegistryStore } from './server/registry-store.js';
 export { WatchRounds } from './server/watch-rounds.js';
 export { WorkerLiveness } from './server/worker-liveness.js';
 export { RegistryService } from './service.js';
-export type { WorkerMethod, WorkerRecord, WorkerRegistration, WorkerState } from './worker-record.js';
+export type { RegistryChange, WorkerMethod, WorkerRecord, WorkerRegistration, WorkerState } from './worker-record.js';
 export { advertisedDefinition, workerWeight } from './worker-record.js';

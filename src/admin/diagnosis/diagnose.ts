@@ -8,7 +8,7 @@ import { jobProblems, jobWarnings } from './jobs.js';
 import { partitionedPaths, starvationProblems } from './nodes.js';
 import type { Problem, Warning } from './problem.js';
 import { fullDisks, fullMemories, oldBackups } from './storage.js';
-import { lostWorkers, missingMethods, unreadyWorkers, workersIn } from './workers.js';
+import { crashLoops, lostWorkers, missingMethods, unreadyWorkers, workersIn } from './workers.js';
 
 /** What a command or the dashboard has collected from a cluster. */
 export interface Observation {
@@ -43,7 +43,8 @@ export function diagnose({ survey, members, reports, wallMs }: Observation): Dia
     ...partitionedPaths(reports),
     ...workerCertificates(reports, wallMs),
     ...oldBackups(survey, wallMs),
-    ...lostWorkers(survey),
+    ...crashLoops(survey, members, wallMs),
+    ...lostWorkers(survey, wallMs),
     ...unreadyWorkers(members),
     ...workersIn(survey, members),
     ...missingMethods(survey),

@@ -4,13 +4,13 @@ import { Panel } from './panel.js';
 
 export function Events({ events }: { readonly events: readonly EventView[] }) {
   return (
-    <Panel id="events" title="Events">
-      {events.length === 0 && <p class="note">Nothing has happened since this director started.</p>}
+    <Panel id="events" title="Events" note={`time zone ${DAY.resolvedOptions().timeZone}`}>
+      {events.length === 0 && <p class="note">Nothing has happened yet.</p>}
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the list must be scrollable with the keyboard */}
       <ol class="events" tabIndex={0} aria-labelledby="events-title">
         {events.map(({ id, atMs, type, text }) => (
           <li key={id}>
-            <time>{clockTime(atMs)}</time>
+            <time>{`${DAY.format(atMs)} ${clockTime(atMs)}`}</time>
             <span class={`type ${BAD.has(type) ? 'bad' : ''}`}>{type}</span>
             <span>{text}</span>
           </li>
@@ -20,4 +20,14 @@ export function Events({ events }: { readonly events: readonly EventView[] }) {
   );
 }
 
-const BAD: ReadonlySet<EventType> = new Set(['suspected', 'failed', 'unready', 'leaderless', 'ejected', 'partition']);
+const DAY = new Intl.DateTimeFormat('en-GB', { dateStyle: 'medium' });
+const BAD: ReadonlySet<string> = new Set<EventType>([
+  'suspected',
+  'failed',
+  'restarted',
+  'unready',
+  'leaderless',
+  'outage',
+  'ejected',
+  'partition',
+]);

@@ -39,7 +39,6 @@ export async function openDirectorHttp(
     clock,
     logger,
     channels,
-    events: () => status.cluster()?.events.latest() ?? [],
     status: () => director.status(),
     members: () => membersOf(status),
     activity: () => reporter.activity(true),

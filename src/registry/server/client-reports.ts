@@ -1,4 +1,4 @@
-import { type Clock, FairTable, formatAddress, type NodeId, roundRobin } from '../../base/index.js';
+import { type Clock, FairTable, formatAddress, Listeners, type NodeId, roundRobin } from '../../base/index.js';
 import type { CallContext, CallPeer } from '../../rpc/index.js';
 import type { ClientReport } from '../messages.js';
 import { type CertificateQueue, QueueReports } from './queue-reports.js';
@@ -15,12 +15,10 @@ export interface MissedMethod {
 export interface Ejection {
   readonly worker: NodeId;
   readonly client: string;
-  /** Time by the wall clock of the director. */
-  readonly atMs: number;
 }
 
 export interface ClientReportsDependencies {
-  readonly clock: Pick<Clock, 'nowMs' | 'wallMs'>;
+  readonly clock: Pick<Clock, 'nowMs'>;
   readonly registry: Pick<RegistryStore, 'get'>;
   /** The option `rpc.queuedCallsMax`. */
   readonly queuedCallsMax: number;
@@ -37,7 +35,9 @@ export class ClientReports {
   private readonly deps: ClientReportsDependencies;
   /** By certificate and method. */
   private readonly missed = new FairTable<string, MissedRow>(MISSED_ROWS_MAX);
-  private readonly ejected = new FairTable<Ejection, undefined>(EJECTIONS_MAX);
+  /** By client and worker. */
+  private readonly ejected = new FairTable<string, Ejection>(EJECTIONS_MAX);
+  private readonly ejectionListeners = new Listeners<[]>();
 
   constructor(deps: ClientReportsDependencies) {
     this.deps = deps;
@@ -45,9 +45,19 @@ export class ClientReports {
     this.tagQueues = new QueueReports(deps.clock, deps.queuedCallsMax);
   }
 
-  /** The last ejections, the newest at the end. */
-  get ejections(): readonly Ejection[] {
-    return this.ejected.entries().map(([ejection]) => ejection);
+  /** Calls `listener` after each report with ejections. Returns a function that removes it. */
+  onEjections(listener: () => void): () => void {
+    return this.ejectionListeners.add(listener);
+  }
+
+  /** The ejections since the last call, taking clients round-robin. */
+  takeEjections(): Ejection[] {
+    const entries = this.ejected.entries();
+    for (const [key] of entries) this.ejected.delete(key);
+    return Array.from(
+      roundRobin(entries, ([, { client }]) => client),
+      ([, ejection]) => ejection,
+    );
   }
 
   /** The methods that were reported within the last minute. Those that are served by now are forgotten. */
@@ -67,7 +77,7 @@ export class ClientReports {
     { missing, ejected, queues, tagQueues = [] }: ClientReport,
     { peer, remote }: Pick<CallContext, 'peer' | 'remote'>,
   ): void {
-    const { clock, registry } = this.deps;
+    const { registry } = this.deps;
     const mayCall = (method: string): boolean => peer.may(`call:${method}`);
     if (queues !== undefined) {
       const isAllowed = ({ method }: { readonly method: string }): boolean => mayCall(method);
@@ -78,8 +88,9 @@ export class ClientReports {
     for (const row of missing) if (mayCall(row.method)) this.addMissed(peer, row);
     for (const worker of new Set(peer.may('call') ? ejected : [])) {
       if (registry.get(worker)?.methods.some(({ name }) => mayCall(name)) !== true) continue;
-      this.ejected.set(peer.fingerprint, { worker, client: peer.id, atMs: clock.wallMs() }, undefined);
+      this.ejected.set(peer.fingerprint, `${peer.id} ${worker}`, { worker, client: peer.id });
     }
+    if (ejected.length > 0) this.ejectionListeners.emit();
   }
 
   /** Replaces the leader's durable jobs in the gauges. `tags` are those that a row's filter requires. */

@@ -202,19 +202,15 @@ describe('the dashboard in a browser', () => {
     expect(styles.slice(-3)).to.deep.equal(['dotted', 'solid', 'dashed']);
   });
 
-  it('reports key rotations, and workers that clients eject', async () => {
+  it('reports key rotations', async () => {
     await directors.output(['keys', 'rotate', '--tickets']);
     await text('.events li', /rotated.*the TLS session ticket keys were rotated/);
-    const client = await connect();
-    for (let call = 0; call < 50; call += 1) await client.callWorker('sick.fail', {}).catch(() => undefined);
-    await text('.events li', /ejected.*client client has temporarily ejected worker w1/);
-    await client.close();
   });
 
   it('shows within seconds that a worker was killed', async () => {
     await workers.get('w2')?.signal('SIGKILL');
     await text('.events', /worker w2 (does not answer probes|was removed)/);
-    await page.locator('#workers th', { hasText: 'w2' }).waitFor({ state: 'detached' });
+    await text('#workers th', 'w2 gone');
   });
 
   it('shows a new leader, and which director is missing', async () => {

@@ -35,7 +35,6 @@ describe('the views of a cluster with 300 workers', () => {
       clock: cluster.clock,
       logger: silentLogger,
       channels: cluster.channels(),
-      events: () => [],
       status: () => director.status(),
       members: () => members,
     };

@@ -128,7 +128,7 @@ describe('the verdict of flotilla status', () => {
     const lost = (...ids: string[]) => ({ lostWorkers: ids.map((id) => ({ id, address: 'h:2', agoMs: 12_000 })) });
     const both = [director('d2', group(), lost('w2')), director('d3', group(), lost('w2'))];
     expect(verdict([d1, ...both])).to.equal(
-      'DEGRADED: worker w2 at h:2 has exited or is unresponsive, and was removed 12.0 s ago: check its process, its log and the load on its machine; then restart it, or, if it runs, check its path to the directors',
+      'DEGRADED: worker w2 at h:2 has exited or is unresponsive, and was removed (began 12.0 s ago): check its process, its log and the load on its machine; then restart it, or, if it runs, check its path to the directors',
     );
     expect(verdict([d1, d2, director('d3', group(), lost('w2', 'w3', 'w4'))])).to.include('(and 2 other workers)');
     const expired = director('d3', group(), { ...lost('w2'), expiredWorkers: ['w2'] });

@@ -1,6 +1,10 @@
 import { expect } from 'chai';
-import { Listeners, silentLogger } from '../../../../src/base/index.js';
-import { EventLog, type EventSources } from '../../../../src/director/dashboard/event-log.js';
+import { Listeners, nodeId, silentLogger } from '../../../../src/base/index.js';
+import { EventLog } from '../../../../src/director/dashboard/event-log.js';
+import type { EventSources } from '../../../../src/director/dashboard/event-sources.js';
+import { jsonPut, prefixRange, RESERVED_PREFIX } from '../../../../src/metadata/index.js';
+import { ClientReports, type WorkerRecord } from '../../../../src/registry/index.js';
+import type { CallContext } from '../../../../src/rpc/index.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 import { FakeCluster, type FakeMember } from '../../../support/fake-metadata.js';
 
@@ -10,7 +14,13 @@ class World {
   readonly cluster = new FakeCluster(this.clock);
   private readonly registryChanges = new Listeners<[member: FakeMember | undefined, change: unknown]>();
   private readonly gossipEvents = new Listeners<[event: unknown]>();
+  private readonly reports = new Map<FakeMember, ClientReports>();
   hasCaughtUp = true;
+
+  eject(at: FakeMember, client: string, worker: string): void {
+    const context = { peer: { id: client, fingerprint: client, may: () => true } } as unknown as CallContext;
+    this.reports.get(at)?.add({ missing: [], ejected: [nodeId(worker)] }, context);
+  }
 
   /** Applies a change of the registry at one member, or at all. */
   apply(change: unknown, member?: FakeMember): void {
@@ -32,7 +42,11 @@ class World {
         return member.leadership;
       },
     };
+    const registry = { get: () => ({ methods: [{ name: 'a.b' }] }) as unknown as WorkerRecord };
+    const reports = new ClientReports({ clock: this.clock, registry, queuedCallsMax: 1 });
+    this.reports.set(member, reports);
     const followed = {
+      reports,
       groups: { metadata, all: new Map([[0, { name: 'metadata', group: member }]]) },
       registry: {
         revision: 0,
@@ -47,7 +61,7 @@ class World {
       ticketKeys: keys,
     } as unknown as EventSources;
     const cluster = { ...followed, metadata: member.store };
-    return new EventLog({ cluster, clock: this.clock, logger: silentLogger });
+    return new EventLog({ cluster, node: member.node, clock: this.clock, logger: silentLogger });
   }
 }
 
@@ -55,7 +69,7 @@ function texts(log: EventLog): string[] {
   return log.latest().map(({ text }) => text);
 }
 
-const LEFT = { type: 'removed', id: 'w1', cause: 'deregistered' };
+const LEFT = { type: 'removed', id: 'w1', cause: 'deregistered', revision: 1 };
 
 function departures(log: EventLog): number[] {
   return log.latest().flatMap(({ text, atMs }) => (text === 'worker w1 left' ? [atMs] : []));
@@ -100,7 +114,7 @@ describe('the events of a cluster', () => {
     const timesMs: number[] = [];
     for (let at = 0; at < 10; at += 1) {
       timesMs.unshift(clock.wallMs());
-      world.apply(LEFT);
+      world.apply({ ...LEFT, revision: at });
       if (at === 6) cluster.lead(d2);
       await clock.advance(700);
     }
@@ -138,8 +152,84 @@ describe('the events of a cluster', () => {
     world.cluster.lead(d2);
     const next = world.logOf(d2);
     await world.clock.advance(2_000);
-    expect(log.latest().flatMap(({ type, atMs }) => (type === 'leaderless' ? [atMs] : []))).to.deep.equal([lostMs]);
-    for (const each of [log, next]) each.close();
+    await world.clock.advance(2_000);
+    for (const each of [log, next]) {
+      expect(each.latest().flatMap(({ type, atMs }) => (type === 'leaderless' ? [atMs] : []))).to.deep.equal([lostMs]);
+      each.close();
+    }
+  });
+
+  it('do not include what a follower saw while it was cut off from a working cluster', async () => {
+    const world = new World();
+    const [d1, d2] = [world.cluster.join('d1'), world.cluster.join('d2')];
+    const logs = [world.logOf(d1), world.logOf(d2)];
+    await world.clock.advance(2_000);
+    d2.cutOff(true);
+    await world.clock.advance(60_000);
+    d2.cutOff(false);
+    await world.clock.advance(10_000);
+    for (const log of logs) {
+      expect(texts(log)).to.deep.equal(['d1 leads group metadata in term 2']);
+      log.close();
+    }
+  });
+
+  it('include the ejections reported to any director, of which a noisy client displaces only its own', async () => {
+    const world = new World();
+    const [d1, d2] = [world.cluster.join('d1'), world.cluster.join('d2')];
+    const logs = [world.logOf(d1), world.logOf(d2)];
+    world.eject(d1, 'quiet', 'w1');
+    world.eject(d2, 'calm', 'w1');
+    await world.clock.advance(40_000);
+    let writes = 0;
+    const execute = d2.store.execute.bind(d2.store);
+    d2.store.execute = (...request) => {
+      writes += 1;
+      return execute(...request);
+    };
+    for (let report = 0; report < 3_000; report += 1) {
+      world.eject(d2, 'noisy', `w${report}`);
+      await world.clock.advance(100);
+    }
+    await world.clock.advance(40_000);
+    expect(writes, 'one write in 30 s').to.equal(11);
+    for (const log of logs) {
+      const names = texts(log).map((text) => text.split(' ')[1]);
+      expect(names).to.have.members([...Array(5).fill('noisy'), 'quiet', 'calm', 'leads']);
+      log.close();
+    }
+  });
+
+  it('keep 20 ejections of many clients, besides the other events', async () => {
+    const world = new World();
+    const d1 = world.cluster.join('d1');
+    const log = world.logOf(d1);
+    for (let client = 0; client < 150; client += 1) {
+      world.eject(d1, `c${client}`, 'w1');
+      await world.clock.advance(61_000);
+    }
+    const clients = Array.from({ length: 20 }, (_, at) => `c${149 - at}`);
+    expect(texts(log).map((text) => text.split(' ')[1])).to.deep.equal([...clients, 'leads']);
+    log.close();
+  });
+
+  it('continue a ring of records that have only the required fields, and keep those fields and keys', async () => {
+    const world = new World();
+    const d1 = world.cluster.join('d1');
+    const prefix = `${RESERVED_PREFIX}events/`;
+    const stored = { number: 141, atMs: world.clock.wallMs(), type: 'left', text: 'worker w0 left' };
+    await d1.store.execute(jsonPut(`${prefix}41`, stored));
+    const log = world.logOf(d1);
+    world.eject(d1, 'c', 'w1');
+    await world.clock.advance(2_000);
+    expect(texts(log)).to.have.length(3).and.to.include(stored.text);
+    const records = Array.from(d1.machine.items(prefixRange(prefix)), ({ key, value }) => {
+      const record = JSON.parse(Buffer.from(value).toString());
+      expect(record).to.include.keys(Object.keys(stored));
+      return `${key.slice(prefix.length)} ${record.number}`;
+    });
+    expect(records).to.deep.equal(['-1 -1', '41 141', '42 142']);
+    log.close();
   });
 
   it('do not include the joins that a restarted follower learns from gossip, even if it then leads', async () => {
@@ -169,6 +259,7 @@ describe('the events of a cluster', () => {
     await clock.advance(2_000);
     const expected = [
       'd2 leads group metadata in term 4',
+      'the cluster had no leader from about this time, for up to 1 min 40 s',
       'group metadata has no leader',
       'd1 leads group metadata in term 2',
     ];
@@ -179,7 +270,10 @@ describe('the events of a cluster', () => {
     const again = [make(d1), make(d2)];
     await clock.advance(2_000);
     for (const log of again) {
-      expect(texts(log)).to.deep.equal(expected);
+      expect(texts(log)).to.deep.equal([
+        'the cluster had no leader from about this time, for up to 1 h 0 min',
+        ...expected,
+      ]);
       log.close();
     }
   });

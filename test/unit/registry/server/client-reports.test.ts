@@ -51,7 +51,7 @@ describe('the reports of clients', () => {
     }
     expect([gauges('text.count')?.waiting, gauges('thumbs.resize')?.waiting]).to.deep.equal([2, 0]);
     expect(reports.missing()).to.deep.equal([{ method: 'text.gone', calls: 1 }]);
-    expect(reports.ejections.map(({ client, worker }) => `${client} ${worker}`)).to.deep.equal(['narrow w1']);
+    expect(reports.takeEjections().map(({ client, worker }) => `${client} ${worker}`)).to.deep.equal(['narrow w1']);
   });
 
   it('are cut down to the queue limit, the existing slots, and the age that the director has seen', async () => {
@@ -90,8 +90,11 @@ describe('the reports of clients', () => {
       send('greedy', { missing: invented(64, at).map((method) => ({ method, calls: 1 })), ejected: [nodeId('w1')] });
     }
     expect(reports.missing()).to.have.length(256).and.to.deep.include({ method: 'text.gone', calls: 1 });
-    expect(reports.ejections).to.have.length(32);
-    expect(reports.ejections[0]).to.include({ worker: 'w2', client: 'c' });
+    expect(reports.takeEjections()).to.deep.equal([
+      { worker: 'w2', client: 'c' },
+      { worker: 'w1', client: 'greedy' },
+    ]);
+    expect(reports.takeEjections()).to.deep.equal([]);
   });
 
   it('are listed with a bounded number of pools, among them that of a second worker certificate', () => {
