@@ -46,24 +46,46 @@ export async function readKey(metadata: Metadata, reader: KeyReader, key: string
 }
 
 /**
- * Sets a key to the body of the request, or deletes it.
+ * Sets the query's `key` to the body of the request, or deletes it, provided that the key still has the `revision` that the page has
+ * shown. Revision 0 stands for a key that does not exist. The key keeps its lease.
  *
- * @throws RpcError `FORBIDDEN`, and any error from the key-value store
+ * @returns why nothing was changed, or `undefined` on success
+ * @throws RpcError `FORBIDDEN`, `INPUT_INVALID`, and any error from the key-value store
  */
 export async function changeKey(
   metadata: Metadata,
   reader: KeyReader,
   request: IncomingMessage,
-  key: string,
-): Promise<void> {
+  query: URLSearchParams,
+): Promise<string | undefined> {
+  const key = query.get('key') ?? '';
   if (key.startsWith(RESERVED_PREFIX) || !reader.mayWrite(key)) {
     throw forbidden(`write:${key}`, `no permission to change ${JSON.stringify(key)}: see --http-metadata`);
   }
-  if (request.method === 'DELETE') await metadata.delete(key, { timeoutMs: TIMEOUT_MS });
-  else await metadata.put(key, await bodyOf(request), { timeoutMs: TIMEOUT_MS });
-  // The page next lists the keys from this director's replica. This read waits until the replica has applied the
-  // change. The key is changed even if the read fails.
-  await metadata.get(key, { timeoutMs: TIMEOUT_MS }).catch(() => undefined);
+  const revision = revisionOf(query);
+  const value = request.method === 'DELETE' ? undefined : await bodyOf(request);
+  const current = await metadata.get(key, LATEST);
+  if ((current?.modRevision ?? 0) !== revision) return conflictOf(revision);
+  // Every change of the lease gives the key a new revision, so the comparison covers the lease too.
+  const operation = value === undefined ? { delete: key } : { put: key, value, lease: current?.lease };
+  const transaction = { if: [{ key, modRevision: revision }], do: [operation] };
+  const { succeeded } = await metadata.txn(transaction, { timeoutMs: TIMEOUT_MS });
+  // The page next reads from this director's replica. This read waits until the replica has applied the transaction,
+  // whose outcome stands even if the read fails.
+  await metadata.get(key, LATEST).catch(() => undefined);
+  return succeeded ? undefined : conflictOf(revision);
+}
+
+function revisionOf(query: URLSearchParams): number {
+  const text = query.get('revision') ?? '';
+  if (/^\d{1,15}$/.test(text)) return Number(text);
+  throw RpcError.of('INPUT_INVALID', 'revision must be the revision of the key, or 0 for a new key');
+}
+
+function conflictOf(revision: number): string {
+  const cause =
+    revision === 0 ? 'this key already exists' : `this key was written or deleted after revision ${revision}`;
+  return `nothing was changed: ${cause}`;
 }
 
 function forbidden(permission: string, message: string): RpcError {
@@ -78,9 +100,18 @@ function keyView({ key, value, modRevision, lease }: MetadataEntry, bytesMax: nu
     value: part.toString(isText ? 'utf8' : 'base64'),
     encoding: isText ? 'text' : 'base64',
     sizeBytes: value.length,
+    isTruncated: value.length > bytesMax,
     revision: modRevision,
     hasLease: lease !== 0,
+    whyReadOnly: whyReadOnly(value, isText),
   };
+}
+
+/** Why a text field cannot hold the value exactly, so that saving would damage it. */
+function whyReadOnly(value: Uint8Array, isText: boolean): string | undefined {
+  if (!isText) return 'it is not UTF-8 text';
+  if (value.length > VALUE_BYTES) return 'it is larger than 64 KiB';
+  return value.includes(CARRIAGE_RETURN) ? 'a browser would change its carriage returns' : undefined;
 }
 
 async function bodyOf(request: IncomingMessage): Promise<Uint8Array> {
@@ -101,4 +132,6 @@ const PAGE_KEYS = 100;
 const PAGES_MAX = 20;
 const PREVIEW_BYTES = 160;
 const VALUE_BYTES = 64 * 1_024;
+const CARRIAGE_RETURN = 0x0d;
 const TIMEOUT_MS = 5_000;
+const LATEST = { consistency: 'linearizable', timeoutMs: TIMEOUT_MS } as const;

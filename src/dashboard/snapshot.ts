@@ -307,6 +307,9 @@ export interface KeyView {
   readonly value: string;
   readonly encoding: 'text' | 'base64';
   readonly sizeBytes: number;
+  readonly isTruncated: boolean;
+  /** Why the page cannot edit the value without damaging it. */
+  readonly whyReadOnly?: string | undefined;
   readonly revision: number;
   /** It is deleted when its lease ends. */
   readonly hasLease: boolean;

@@ -32,8 +32,6 @@ export interface DashboardSource {
   act(certificate: Uint8Array | undefined, remote: SocketAddress, action: JobAction): Promise<void>;
   /** The holder of a DER client certificate, with its permissions; `undefined` for any other certificate. */
   holderOf(certificate: Uint8Array): Pick<CallPeer, 'id' | 'may'> | undefined;
-  /** Whether a DER client certificate is still valid: neither expired nor revoked. */
-  accepts(certificate: Uint8Array): boolean;
   /** Logs a denied request. `certificate` is the sender's, in DER, if there is one. */
   onForbidden(certificate: Uint8Array | undefined, call: Omit<ForbiddenCall, 'peer'>): void;
 }

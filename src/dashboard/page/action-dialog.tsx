@@ -1,6 +1,8 @@
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import type { JobAction } from '../snapshot.js';
-import { ask, problemOf } from './live.js';
+import { ConfirmDialog, troubleOfChange } from './confirm-dialog.js';
+import { request } from './request.js';
+import { NOT_A_TOKEN, tokenOf } from './token.js';
 
 /** Asks the user to confirm an action, with the action token if necessary, and sends it. */
 export function ActionDialog(props: {
@@ -9,51 +11,22 @@ export function ActionDialog(props: {
   readonly onSent: () => void;
   readonly onClose: () => void;
 }) {
-  const { request, onSent, onClose } = props;
-  const dialog = useRef<HTMLDialogElement>(null);
+  const { request: action, onSent, onClose } = props;
   const [typed, setTyped] = useState('');
-  const [isSending, setSending] = useState(false);
-  const [trouble, setTrouble] = useState<string | undefined>(undefined);
-  useLayoutEffect(() => dialog.current?.showModal(), []);
-  const submit = async (event: SubmitEvent): Promise<void> => {
-    event.preventDefault();
-    setSending(true);
-    setTrouble(undefined);
-    const problem = await send(request, acceptedToken ?? typed.trim());
-    setSending(false);
-    setTrouble(problem);
+  const confirm = async (): Promise<string | undefined> => {
+    const token = acceptedToken ?? tokenOf(typed);
+    if (token === undefined) return NOT_A_TOKEN;
+    const trouble = await send(action, token);
     onSent();
-    if (problem === undefined) dialog.current?.close();
+    return trouble;
   };
-  const { label, effect } = TEXTS[request.action];
+  const { label, effect } = TEXTS[action.action];
+  const subject = 'id' in action ? `${action.id} of ${action.method}` : action.method;
   return (
-    <dialog
-      ref={dialog}
-      aria-labelledby="action-title"
-      onClose={onClose}
-      onCancel={(event) => isSending && event.preventDefault()}
-    >
-      <form onSubmit={submit}>
-        <h2 id="action-title">
-          {label} {'id' in request ? `${request.id} of ${request.method}` : request.method}?
-        </h2>
-        <p>{effect}</p>
-        {acceptedToken === undefined && <TokenField value={typed} onInput={setTyped} />}
-        {trouble !== undefined && (
-          <p class="bad" role="alert">
-            {trouble}
-          </p>
-        )}
-        <p>
-          <button type="button" disabled={isSending} onClick={() => dialog.current?.close()}>
-            Back
-          </button>
-          <button type="submit" disabled={isSending}>
-            {isSending ? 'Sending…' : label}
-          </button>
-        </p>
-      </form>
-    </dialog>
+    <ConfirmDialog label={label} subject={subject} send={confirm} onClose={onClose}>
+      <p>{effect}</p>
+      {acceptedToken === undefined && <TokenField value={typed} onInput={setTyped} />}
+    </ConfirmDialog>
   );
 }
 
@@ -66,8 +39,6 @@ function TokenField({ value, onInput }: { readonly value: string; readonly onInp
         type="password"
         autocomplete="off"
         required
-        pattern="[ -~]+"
-        title="ASCII letters, digits and symbols"
         value={value}
         onInput={(event) => onInput(event.currentTarget.value)}
       />
@@ -77,28 +48,21 @@ function TokenField({ value, onInput }: { readonly value: string; readonly onInp
 }
 
 /** Returns the problem, or `undefined` if the action has succeeded. */
-async function send(request: JobAction, token: string): Promise<string | undefined> {
-  const query = new URLSearchParams(Object.entries(request).map(([name, value]) => [name, String(value)]));
-  try {
-    const response = await ask(`/dashboard/action?${query}`, {
-      method: 'POST',
-      headers: { 'x-flotilla-action-token': token },
-      // Under the page's policy, `no-referrer`, a browser may send `Origin: null`.
-      referrerPolicy: 'same-origin',
-      signal: AbortSignal.timeout(TIMEOUT_MS),
-    });
-    if (response.ok) acceptedToken = token;
-    if (response.status === 403) acceptedToken = undefined;
-    return response.ok ? undefined : await problemOf(response);
-  } catch {
-    return 'the director does not answer; the action may still have taken effect';
-  }
+async function send(action: JobAction, token: string): Promise<string | undefined> {
+  const query = new URLSearchParams(Object.entries(action).map(([name, value]) => [name, String(value)]));
+  const reply = await request(`/dashboard/action?${query}`, {
+    method: 'POST',
+    headers: { 'x-flotilla-action-token': token },
+    // Under the page's policy, `no-referrer`, a browser may send `Origin: null`.
+    referrerPolicy: 'same-origin',
+  });
+  if (reply.status === 200) acceptedToken = token;
+  if (reply.status === 403) acceptedToken = undefined;
+  return troubleOfChange(reply);
 }
 
 /** It is only in memory, because browsers write `sessionStorage` to disk. */
 let acceptedToken: string | undefined;
-/** Longer than a follower waits for the leader, so that its more precise error arrives first. */
-const TIMEOUT_MS = 30_000;
 const TEXTS: Readonly<Record<JobAction['action'], { readonly label: string; readonly effect: string }>> = {
   retry: { label: 'Retry job', effect: 'The job starts again, and may repeat the effects of its earlier attempts.' },
   cancel: { label: 'Cancel job', effect: 'The job and its unfinished children end, even if they are running.' },

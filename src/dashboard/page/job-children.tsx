@@ -2,6 +2,7 @@ import { useState } from 'preact/hooks';
 import type { JobSummary, JobsPage } from '../snapshot.js';
 import type { JobProps } from './job-link.js';
 import { JOB_STATES, JobTable } from './job-table.js';
+import { OutOfDate } from './panel.js';
 import { useAnswer } from './use-answer.js';
 
 /** The direct children of a job, one page at a time. It is hidden if the job has none. */
@@ -15,7 +16,7 @@ export function JobChildren({ name, revision, onOpen }: JobProps & { readonly re
     query.set('afterMethod', after.method);
     query.set('after', String(after.sequence));
   }
-  const { body: page, trouble } = useAnswer<JobsPage>(`/dashboard/children?${query}`, revision);
+  const { body: page, trouble } = useAnswer<JobsPage>(`/dashboard/children?${query}`, { revision });
   const last = page?.jobs.at(-1);
   if (selection === undefined && last === undefined && trouble === undefined) return null;
   return (
@@ -35,6 +36,7 @@ export function JobChildren({ name, revision, onOpen }: JobProps & { readonly re
           ))}
         </select>
       </div>
+      {page !== undefined && <OutOfDate trouble={trouble} />}
       {page === undefined ? (
         <p class="note">{trouble === undefined ? 'Loading…' : `not shown: ${trouble}`}</p>
       ) : (

@@ -18,7 +18,7 @@ export function JobList(props: {
   // The sequence of the last job on each earlier page.
   const [pageEnds, setPageEnds] = useState<readonly number[]>([]);
   const query = new URLSearchParams({ ...selection, after: String(pageEnds.at(-1) ?? 0) });
-  const { body: page, trouble, refresh } = useAnswer<JobsPage>(`/dashboard/jobs?${query}`, revision);
+  const { body: page, trouble, refresh } = useAnswer<JobsPage>(`/dashboard/jobs?${query}`, { revision });
   const jobs = page?.jobs ?? [];
   const last = jobs.at(-1);
   const isSearch = 'id' in selection;

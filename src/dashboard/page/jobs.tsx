@@ -5,11 +5,11 @@ import { JobLink } from './job-link.js';
 import { JobList, type JobSelection } from './job-list.js';
 import { JOB_STATES } from './job-table.js';
 import { type ActionProps, OpenJob } from './open-job.js';
-import { Mark, Panel, Table } from './panel.js';
+import { Mark, Panel, type Staleness, Table } from './panel.js';
 
 /** The job counts of each method, and below them the selected list and the open job. */
-export function Jobs(props: Pick<StoredWork, 'jobs'> & ActionProps & { readonly note: string }) {
-  const { jobs, note, revision, onAction } = props;
+export function Jobs(props: Pick<StoredWork, 'jobs'> & ActionProps & Staleness) {
+  const { jobs, trouble, revision, onAction } = props;
   // Each selection gets a new key, so that repeating one loads its list again.
   const [list, setList] = useState<{ readonly selection: JobSelection; readonly key: number } | undefined>(undefined);
   const [open, setOpen] = useState<JobName | undefined>(undefined);
@@ -23,7 +23,7 @@ export function Jobs(props: Pick<StoredWork, 'jobs'> & ActionProps & { readonly 
     select({ id });
   };
   return (
-    <Panel id="jobs" title="Jobs" note={note || 'stored jobs, and the latest failures'}>
+    <Panel id="jobs" title="Jobs" note="stored jobs, and the latest failures" trouble={trouble}>
       <form class="filter" onSubmit={search}>
         <label for="job-id">Job id</label>
         <input

@@ -1,36 +1,39 @@
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import type { KeysPage, KeyView, MetadataAccess } from '../snapshot.js';
 import { bytes } from './format.js';
-import { KeyValue } from './key-value.js';
-import { Panel } from './panel.js';
-import { requestJson } from './use-answer.js';
+import { hasDraft, KeyValue } from './key-value.js';
+import { Mark, Panel } from './panel.js';
+import { useAnswer } from './use-answer.js';
 
-/** Lists metadata keys by prefix, and shows the value of the selected one. */
-export function Keys({ access }: { readonly access: MetadataAccess }) {
+/** Lists metadata keys by prefix, one page at a time, and shows the value of the selected one. */
+export function Keys({ access }: { readonly access: Exclude<MetadataAccess, 'none'> }) {
   const [prefix, setPrefix] = useState('');
-  const [page, setPage] = useState<KeysPage | undefined>(undefined);
+  // The last key on each earlier page.
+  const [pageEnds, setPageEnds] = useState<readonly string[]>([]);
   const [open, setOpen] = useState<string | undefined>(undefined);
-  const [trouble, setTrouble] = useState<string | undefined>(undefined);
-  const latest = useRef(0);
-  const load = async (after?: string): Promise<void> => {
-    latest.current += 1;
-    const own = latest.current;
-    const query = new URLSearchParams({ prefix, ...(after === undefined ? {} : { after }) });
-    const { body: next, trouble: error } = await requestJson<KeysPage>(`/dashboard/keys?${query}`);
-    if (own !== latest.current) return;
-    setTrouble(error);
-    if (next === undefined) return;
-    setPage((before) => (after === undefined ? next : { ...next, keys: [...(before?.keys ?? []), ...next.keys] }));
+  const after = pageEnds.at(-1);
+  const query = new URLSearchParams({ prefix, ...(after === undefined ? {} : { after }) });
+  const { body: page, trouble, refresh } = useAnswer<KeysPage>(`/dashboard/keys?${query}`);
+  const items = new Map(page?.keys.map((item) => [item.key, item]));
+  const last = page?.keys.at(-1);
+  // The open key stays, even if it is new, deleted or on another page.
+  const names = open === undefined || items.has(open) ? [...items.keys()] : [open, ...items.keys()];
+  const filter = (text: string): void => {
+    setPrefix(text);
+    setPageEnds([]);
   };
-  useEffect(() => {
-    if (access !== 'none') void load();
-  }, [prefix, access]);
-  if (access === 'none') return null;
-  const keys = page?.keys ?? [];
-  const isNew = open !== undefined && !keys.some(({ key }) => key === open);
+  const onChanged = (): void => {
+    setOpen(undefined);
+    refresh();
+  };
   return (
-    <Panel id="keys" title="Key-value store" note={access === 'read' ? 'read-only' : 'can be changed'}>
-      <form class="filter" onSubmit={(event) => event.preventDefault()}>
+    <Panel
+      id="keys"
+      title="Key-value store"
+      note={access === 'read' ? 'read-only' : 'can be changed'}
+      trouble={trouble}
+    >
+      <div class="filter">
         <label for="prefix">Keys that begin with</label>
         <input
           id="prefix"
@@ -38,56 +41,60 @@ export function Keys({ access }: { readonly access: MetadataAccess }) {
           placeholder="flotilla/ shows internal keys"
           autocomplete="off"
           spellcheck={false}
-          onInput={(event) => setPrefix(event.currentTarget.value)}
+          onInput={(event) => filter(event.currentTarget.value)}
         />
-        <button type="button" onClick={() => void load()}>
-          Refresh
-        </button>
-        {access === 'write' && prefix !== '' && !keys.some(({ key }) => key === prefix) && (
+        {access === 'write' && prefix !== '' && !items.has(prefix) && (
           <button type="button" onClick={() => setOpen(prefix)}>
             New key
           </button>
         )}
-      </form>
-      {trouble !== undefined && <p class="mark bad">{trouble}</p>}
-      {isNew && <KeyValue name={open} access={access} onDone={() => setOpen(undefined)} onChange={() => void load()} />}
-      {page !== undefined && keys.length === 0 && <p class="note">No key has this prefix.</p>}
+      </div>
+      {page !== undefined && names.length === 0 && <p class="note">No key has this prefix.</p>}
       <ul class="keys">
-        {keys.map((item) => (
-          <li key={item.key}>
+        {names.map((name) => (
+          <li key={name}>
             <KeyRow
-              item={item}
-              isOpen={open === item.key}
-              onOpen={() => setOpen(open === item.key ? undefined : item.key)}
+              name={name}
+              item={items.get(name)}
+              isOpen={open === name}
+              onOpen={() => setOpen(open === name ? undefined : name)}
             />
-            {open === item.key && (
-              <KeyValue
-                name={item.key}
-                access={access}
-                onDone={() => setOpen(undefined)}
-                onChange={() => void load()}
-              />
-            )}
+            {open === name && <KeyValue name={name} mayWrite={access === 'write'} onChanged={onChanged} />}
           </li>
         ))}
       </ul>
-      {page?.more === true && (
-        <button type="button" onClick={() => void load(keys.at(-1)?.key)}>
-          More keys
+      {after !== undefined && (
+        <button type="button" onClick={() => setPageEnds(pageEnds.slice(0, -1))}>
+          Previous
+        </button>
+      )}
+      {page?.more === true && last !== undefined && (
+        <button type="button" onClick={() => setPageEnds([...pageEnds, last.key])}>
+          Next
         </button>
       )}
     </Panel>
   );
 }
 
-function KeyRow(props: { readonly item: KeyView; readonly isOpen: boolean; readonly onOpen: () => void }) {
-  const { item, isOpen, onOpen } = props;
+function KeyRow(props: {
+  readonly name: string;
+  /** `undefined` if the key is not in the list. */
+  readonly item: KeyView | undefined;
+  readonly isOpen: boolean;
+  readonly onOpen: () => void;
+}) {
+  const { name, item, isOpen, onOpen } = props;
   return (
     <button type="button" class="key" aria-expanded={isOpen} onClick={onOpen}>
-      <span class="name">{item.key}</span>
-      <span class="value">{item.encoding === 'text' ? item.value : 'bytes'}</span>
+      <span class="name">{name}</span>
+      <span class="value">{item?.encoding === 'base64' ? 'bytes' : item?.value}</span>
       <span class="size">
-        {bytes(item.sizeBytes)}, revision {item.revision}
+        {!isOpen && hasDraft(name) ? (
+          <Mark level="warn">not saved</Mark>
+        ) : (
+          item && `${bytes(item.sizeBytes)}, revision ${item.revision}`
+        )}
       </span>
     </button>
   );

@@ -1,6 +1,6 @@
 import { render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { ClusterSnapshot } from '../snapshot.js';
+import type { ClusterHistory, ClusterSnapshot } from '../snapshot.js';
 import { ClusterMap } from './cluster-map.js';
 import { escapeAllText } from './escape.js';
 import { Events } from './events.js';
@@ -8,71 +8,79 @@ import { FailingCalls } from './failing-calls.js';
 import { plural } from './format.js';
 import { Groups } from './groups.js';
 import { Keys } from './keys.js';
-import { follow, type LiveState, session } from './live.js';
 import { Methods } from './methods.js';
 import { Queues } from './queues.js';
+import { SignIn } from './sign-in.js';
 import { StoredWorkPanels } from './stored-work.js';
 import { Traffic } from './traffic.js';
+import { useAnswer } from './use-answer.js';
 import { VerdictLine } from './verdict.js';
 import { Workers } from './workers.js';
-
-/** Prompts for the director's token. */
-function SignIn({ onToken }: { readonly onToken: () => void }) {
-  const wasWrong = session.token !== null;
-  const submit = (event: SubmitEvent): void => {
-    event.preventDefault();
-    const field = (event.currentTarget as HTMLFormElement).elements.namedItem('token') as HTMLInputElement;
-    session.token = field.value.trim();
-    onToken();
-  };
-  return (
-    <form class="sign-in" onSubmit={submit}>
-      <h1>Flotilla</h1>
-      <label for="token">Token of this director</label>
-      <input id="token" name="token" type="password" autocomplete="current-password" required />
-      {wasWrong && <p class="mark bad">The director does not accept this token.</p>}
-      <button type="submit">Show the cluster</button>
-      <p class="note">It is in the file that the director was started with: --http-token FILE.</p>
-    </form>
-  );
-}
 
 /** Says which nodes the sums cover; `undefined` if they cover all. */
 function sampleOf({ nodes, nodesLeftOut }: ClusterSnapshot): string | undefined {
   return nodesLeftOut === 0 ? undefined : `${nodes.length} of ${plural(nodes.length + nodesLeftOut, 'node')}`;
 }
 
-function Page() {
-  const [state, setState] = useState<LiveState>({ connection: 'connecting' });
+/** Each token gets a new page, which knows nothing of the previous rejection. */
+function App() {
   const [attempt, setAttempt] = useState(0);
-  useEffect(() => follow((change) => setState((before) => ({ ...before, ...change }))), [attempt]);
-  const { snapshot, history, connection } = state;
-  if (connection === 'unauthorized') return <SignIn onToken={() => setAttempt(attempt + 1)} />;
-  const failing = snapshot?.verdict.problems.flatMap(({ calls }) => calls ?? []) ?? [];
+  return <Page key={attempt} onToken={() => setAttempt(attempt + 1)} />;
+}
+
+function Page({ onToken }: { readonly onToken: () => void }) {
+  // A hidden tab polls too, because its title shows the verdict.
+  const live = useAnswer<ClusterSnapshot>('/dashboard/live', { pauseMs: PAUSE_MS, inBackground: true });
+  const { body: snapshot, trouble, status } = live;
+  useEffect(() => {
+    pageVersion ??= snapshot?.version;
+    // The director was replaced by another version, which has its own page.
+    if (snapshot !== undefined && snapshot.version !== pageVersion) location.reload();
+  }, [snapshot?.version]);
+  if (status === 401) return <SignIn onToken={onToken} />;
   return (
     <>
-      <VerdictLine state={state} />
-      {snapshot !== undefined && (
-        <main class={connection === 'lost' ? 'stale' : ''}>
-          <div class="column">
-            <ClusterMap snapshot={snapshot} />
-            <Groups groups={snapshot.groups} />
-            <Events events={snapshot.events} />
-            <Traffic history={history} sample={sampleOf(snapshot)} />
-          </div>
-          <div class="column">
-            <FailingCalls failing={failing} />
-            <Workers failing={failing} nodes={snapshot.nodes} nodesLeftOut={snapshot.nodesLeftOut} history={history} />
-            <Queues queues={snapshot.queues} />
-            <StoredWorkPanels hasActions={snapshot.hasActions} />
-            <Methods methods={snapshot.methods} failing={failing} sample={sampleOf(snapshot)} />
-            <Keys access={snapshot.metadata} />
-          </div>
-        </main>
-      )}
+      <VerdictLine snapshot={snapshot} trouble={trouble} />
+      {snapshot !== undefined && <Panels snapshot={snapshot} isStale={trouble !== undefined} />}
     </>
   );
 }
 
+function Panels({ snapshot, isStale }: { readonly snapshot: ClusterSnapshot; readonly isStale: boolean }) {
+  const pauseMs = Math.max(PAUSE_MS, snapshot.nodes.length * HISTORY_PAUSE_MS_PER_NODE);
+  const { body: history, trouble } = useAnswer<ClusterHistory>('/dashboard/history', { pauseMs });
+  const failing = snapshot.verdict.problems.flatMap(({ calls }) => calls ?? []);
+  return (
+    <main class={isStale ? 'stale' : ''}>
+      <div class="column">
+        <ClusterMap snapshot={snapshot} />
+        <Groups groups={snapshot.groups} />
+        <Events events={snapshot.events} />
+        <Traffic history={history} trouble={trouble} sample={sampleOf(snapshot)} />
+      </div>
+      <div class="column">
+        <FailingCalls failing={failing} />
+        <Workers
+          failing={failing}
+          nodes={snapshot.nodes}
+          nodesLeftOut={snapshot.nodesLeftOut}
+          history={history}
+          trouble={trouble}
+        />
+        <Queues queues={snapshot.queues} />
+        <StoredWorkPanels hasActions={snapshot.hasActions} />
+        <Methods methods={snapshot.methods} failing={failing} sample={sampleOf(snapshot)} />
+        {snapshot.metadata !== 'none' && <Keys access={snapshot.metadata} />}
+      </div>
+    </main>
+  );
+}
+
+/** The version of the director that sent this page. */
+let pageVersion: string | undefined;
+const PAUSE_MS = 2_000;
+/** The history grows with the cluster, so that of 200 nodes is loaded only every 15 seconds. */
+const HISTORY_PAUSE_MS_PER_NODE = 75;
+
 escapeAllText();
-render(<Page />, document.body);
+render(<App />, document.body);

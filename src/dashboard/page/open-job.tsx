@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import type { JobAction, JobDetails, JobErrorView, JobValueView } from '../snapshot.js';
 import { count, dateTime } from './format.js';
 import { JobChildren } from './job-children.js';
@@ -21,16 +21,9 @@ export function OpenJob(props: JobProps & ActionProps & { readonly onClose: () =
   const [refreshes, setRefreshes] = useState(0);
   const refresh = (): void => setRefreshes((last) => last + 1);
   const revision = props.revision + refreshes;
-  const { body: job, trouble } = useAnswer<JobDetails>(
-    `/dashboard/job?${new URLSearchParams({ method, id })}`,
+  const { body: job, trouble } = useAnswer<JobDetails>(`/dashboard/job?${new URLSearchParams({ method, id })}`, {
     revision,
-  );
-  // Otherwise a job that the user has just retried would seem to run forever.
-  useEffect(() => {
-    if (job?.state !== 'waiting' && job?.state !== 'running') return;
-    const timer = setTimeout(refresh, REFRESH_MS);
-    return () => clearTimeout(timer);
-  }, [job]);
+  });
   return (
     <Subpanel
       id="job"
@@ -146,5 +139,3 @@ function TextBlock({ text }: { readonly text: string }) {
   // biome-ignore lint/a11y/noNoninteractiveTabindex: the text must be scrollable with the keyboard
   return <pre tabIndex={0}>{text}</pre>;
 }
-
-const REFRESH_MS = 3_000;

@@ -1,23 +1,41 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 
+export interface Staleness {
+  /** Why the data is out of date. */
+  readonly trouble?: string | undefined;
+}
+
 /** One section of the page, with its heading. */
-export function Panel(props: {
-  readonly id: string;
-  readonly title: string;
-  /** Explains the numbers; shown next to the heading. */
-  readonly note?: string;
-  readonly children: ComponentChildren;
-}) {
-  const { id, title, note, children } = props;
+export function Panel(
+  props: {
+    readonly id: string;
+    readonly title: string;
+    /** Explains the numbers; shown next to the heading. */
+    readonly note?: string;
+    readonly children: ComponentChildren;
+  } & Staleness,
+) {
+  const { id, title, note, trouble, children } = props;
   return (
     <section id={id} aria-labelledby={`${id}-title`}>
       <header>
         <h2 id={`${id}-title`}>{title}</h2>
         {note !== undefined && <p class="note">{note}</p>}
       </header>
+      <OutOfDate trouble={trouble} />
       {children}
     </section>
+  );
+}
+
+/** Says why the elements that follow it are out of date. The style sheet fades them. */
+export function OutOfDate({ trouble }: Staleness) {
+  if (trouble === undefined) return null;
+  return (
+    <p class="out-of-date" role="status">
+      <Mark level="warn">Out of date: {trouble}</Mark>
+    </p>
   );
 }
 
@@ -26,7 +44,7 @@ export function Subpanel(props: {
   readonly id: string;
   readonly title: string;
   readonly isLoaded: boolean;
-  /** Why it could not be loaded. */
+  /** Why it could not be loaded, or is out of date. */
   readonly trouble: string | undefined;
   /** Buttons that precede Refresh and Close. */
   readonly buttons?: ComponentChildren;
@@ -55,7 +73,7 @@ export function Subpanel(props: {
         </button>
       </div>
       {isLoading && <p class="note">Loading…</p>}
-      {trouble !== undefined && <p class="mark bad">{trouble}</p>}
+      {isLoaded ? <OutOfDate trouble={trouble} /> : trouble !== undefined && <p class="mark bad">{trouble}</p>}
       {isLoaded && children}
     </div>
   );

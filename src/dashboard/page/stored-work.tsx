@@ -1,41 +1,24 @@
 import { Fragment } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import type { JobAction, StoredWork } from '../snapshot.js';
 import { ActionDialog } from './action-dialog.js';
 import { count, dateTime } from './format.js';
 import { Jobs } from './jobs.js';
-import { ask, problemOf } from './live.js';
-import { Mark, Panel, Table } from './panel.js';
+import { Mark, Panel, type Staleness, Table } from './panel.js';
+import { useAnswer } from './use-answer.js';
 
 /** The panels that come from the key-value store. Each is hidden while it has no rows. */
 export function StoredWorkPanels({ hasActions }: { readonly hasActions: boolean }) {
-  const [work, setWork] = useState<StoredWork | undefined>(undefined);
-  const [note, setNote] = useState('');
   const [action, setAction] = useState<JobAction | undefined>(undefined);
   // Increases after each action, so that everything that it may have changed is loaded again.
   const [revision, setRevision] = useState(0);
-  useEffect(() => {
-    const outdated = new AbortController();
-    const { signal } = outdated;
-    const load = async (): Promise<void> => {
-      try {
-        const response = await ask('/dashboard/work', { signal });
-        if (response.ok) setWork((await response.json()) as StoredWork);
-        setNote(response.ok ? '' : `out of date: ${await problemOf(response)}`);
-      } catch {
-        if (signal.aborted) return;
-        setNote('out of date');
-      }
-      setTimeout(() => void load(), REFRESH_MS);
-    };
-    void load();
-    return () => outdated.abort();
-  }, [revision]);
-  if (work === undefined) return null;
+  const { body: work, trouble } = useAnswer<StoredWork>('/dashboard/work', { revision });
+  // Without this, panels that could not be loaded would look as if they had no rows.
+  if (work === undefined) return trouble === undefined ? null : <NotLoaded trouble={trouble} />;
   return (
     <>
       {work.jobs.length > 0 && (
-        <Jobs jobs={work.jobs} note={note} revision={revision} onAction={hasActions ? setAction : undefined} />
+        <Jobs jobs={work.jobs} trouble={trouble} revision={revision} onAction={hasActions ? setAction : undefined} />
       )}
       {action !== undefined && (
         <ActionDialog
@@ -44,16 +27,24 @@ export function StoredWorkPanels({ hasActions }: { readonly hasActions: boolean 
           onClose={() => setAction(undefined)}
         />
       )}
-      {work.actors.length > 0 && <Actors actors={work.actors} note={note} />}
-      {work.partitions.length > 0 && <Partitions partitions={work.partitions} note={note} />}
-      {work.schedules.length > 0 && <Schedules schedules={work.schedules} note={note} />}
+      {work.actors.length > 0 && <Actors actors={work.actors} trouble={trouble} />}
+      {work.partitions.length > 0 && <Partitions partitions={work.partitions} trouble={trouble} />}
+      {work.schedules.length > 0 && <Schedules schedules={work.schedules} trouble={trouble} />}
     </>
   );
 }
 
-function Actors({ actors, note }: Pick<StoredWork, 'actors'> & { readonly note: string }) {
+function NotLoaded({ trouble }: { readonly trouble: string }) {
   return (
-    <Panel id="actors" title="Actors" note={note}>
+    <Panel id="jobs" title="Jobs, actors, partitions and schedules">
+      <p class="bad">Not loaded: {trouble}</p>
+    </Panel>
+  );
+}
+
+function Actors({ actors, trouble }: Pick<StoredWork, 'actors'> & Staleness) {
+  return (
+    <Panel id="actors" title="Actors" trouble={trouble}>
       <Table columns={['Type', 'Stored actors', 'Workers', 'State versions', 'Shards without owner']}>
         {actors.map(({ name, storedActors, owners, unownedShards }) => (
           <tr key={name}>
@@ -69,9 +60,9 @@ function Actors({ actors, note }: Pick<StoredWork, 'actors'> & { readonly note: 
   );
 }
 
-function Partitions({ partitions, note }: Pick<StoredWork, 'partitions'> & { readonly note: string }) {
+function Partitions({ partitions, trouble }: Pick<StoredWork, 'partitions'> & Staleness) {
   return (
-    <Panel id="partitions" title="Partitions" note={note}>
+    <Panel id="partitions" title="Partitions" trouble={trouble}>
       <Table columns={['Service', 'Partitions', 'Opening', 'Without owner']}>
         {partitions.map((service) => (
           <Fragment key={service.name}>
@@ -96,9 +87,9 @@ function Partitions({ partitions, note }: Pick<StoredWork, 'partitions'> & { rea
   );
 }
 
-function Schedules({ schedules, note }: Pick<StoredWork, 'schedules'> & { readonly note: string }) {
+function Schedules({ schedules, trouble }: Pick<StoredWork, 'schedules'> & Staleness) {
   return (
-    <Panel id="schedules" title="Schedules" note={note}>
+    <Panel id="schedules" title="Schedules" trouble={trouble}>
       <Table columns={['Name', 'Timetable', 'Last run', 'Outcome', 'Next run']}>
         {schedules.map(({ name, timetable, lastRun, lastError, nextAtMs, paused }) => (
           <Fragment key={name}>
@@ -122,5 +113,3 @@ function Schedules({ schedules, note }: Pick<StoredWork, 'schedules'> & { readon
     </Panel>
   );
 }
-
-const REFRESH_MS = 3_000;

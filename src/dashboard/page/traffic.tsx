@@ -10,15 +10,16 @@ const CLASSES = [
 ] as const;
 
 /** The load on each traffic class, summed over the polled nodes. */
-export function Traffic(props: { readonly history: ClusterHistory | undefined; readonly sample: string | undefined }) {
-  const { history, sample = 'all nodes' } = props;
+export function Traffic(props: {
+  readonly history: ClusterHistory | undefined;
+  readonly trouble: string | undefined;
+  readonly sample: string | undefined;
+}) {
+  const { history, trouble, sample = 'all nodes' } = props;
   return (
-    <Panel id="traffic" title="Traffic classes" note={`${sample}, last hour`}>
-      {history === undefined || history.steps === 0 ? (
-        <p class="note">The first figures appear 15 seconds after a node has started.</p>
-      ) : (
-        <Classes history={history} />
-      )}
+    <Panel id="traffic" title="Traffic classes" note={`${sample}, last hour`} trouble={trouble}>
+      {history?.steps === 0 && <p class="note">The first figures appear 15 seconds after a node has started.</p>}
+      {history !== undefined && history.steps > 0 && <Classes history={history} />}
     </Panel>
   );
 }

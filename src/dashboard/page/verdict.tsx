@@ -1,35 +1,27 @@
 import type { ComponentChildren } from 'preact';
-import { useEffect } from 'preact/hooks';
-import type { ProblemView } from '../snapshot.js';
+import { useLayoutEffect } from 'preact/hooks';
+import type { ClusterSnapshot, ProblemView, Verdict } from '../snapshot.js';
 import { ErrorLink } from './failing-calls.js';
-import { clockTime, dateTime } from './format.js';
-import type { LiveState } from './live.js';
+import { dateTime } from './format.js';
 
 const WORDS = { well: 'Healthy', degraded: 'Degraded', down: 'Down' } as const;
 const SIGNS = { well: '✓', degraded: '!', down: '✕' } as const;
 
 /** The first line: whether the cluster is healthy and, if not, what to do. */
-export function VerdictLine({ state: { snapshot, connection, trouble } }: { readonly state: LiveState }) {
+export function VerdictLine(props: {
+  readonly snapshot: ClusterSnapshot | undefined;
+  /** Why the snapshot is missing or out of date. */
+  readonly trouble: string | undefined;
+}) {
+  const { snapshot, trouble } = props;
   const verdict = snapshot?.verdict;
-  const isLost = connection === 'lost';
-  useEffect(() => {
-    document.title = verdict === undefined ? 'Flotilla' : `${SIGNS[verdict.state]} ${WORDS[verdict.state]} · Flotilla`;
-  }, [verdict?.state]);
-  if (isLost && snapshot === undefined)
-    return <StatusLine level="down" word="No answer" text={`This director: ${trouble}`} />;
+  useTitle(verdict, trouble !== undefined);
+  if (trouble !== undefined) return <OutOfDateLine snapshot={snapshot} trouble={trouble} />;
   if (verdict === undefined || snapshot === undefined) return <p class="verdict">Querying the nodes …</p>;
   const { state, summary, problems } = verdict;
   return (
     <div class="top">
       <div role="status" class="problems">
-        {isLost && (
-          <StatusLine
-            level="down"
-            word="Connection lost"
-            text={`Director ${snapshot.director}: ${trouble}`}
-            todo="trying again; another director shows the same page at its own address"
-          />
-        )}
         {problems.length === 0 ? (
           <StatusLine level={state} word={WORDS[state]} text={summary} />
         ) : (
@@ -41,7 +33,7 @@ export function VerdictLine({ state: { snapshot, connection, trouble } }: { read
         ))}
       </div>
       <p class="source">
-        {isLost ? 'last seen' : 'live'} from <b>{snapshot.director}</b> at <time>{clockTime(snapshot.atMs)}</time>
+        live from <b>{snapshot.director}</b> at <time>{dateTime(snapshot.atMs)}</time>
       </p>
     </div>
   );
@@ -54,6 +46,36 @@ function ProblemLine({ problem: { state, what, todo, sinceMs, calls } }: { reado
       {calls !== undefined && <ErrorLink method={calls.method}>Show the error</ErrorLink>}
     </StatusLine>
   );
+}
+
+/** Replaces the verdict, which may no longer be true. */
+function OutOfDateLine(props: { readonly snapshot: ClusterSnapshot | undefined; readonly trouble: string }) {
+  const { snapshot, trouble } = props;
+  const todo = 'trying again; another director shows the same page at its own address';
+  return (
+    <div class="top">
+      <div role="status" class="problems">
+        <StatusLine level="down" word={snapshot ? 'Out of date' : 'No data'} text={trouble} todo={todo} />
+      </div>
+      {snapshot !== undefined && (
+        <p class="source">
+          last seen from <b>{snapshot.director}</b> at <time>{dateTime(snapshot.atMs)}</time>
+        </p>
+      )}
+    </div>
+  );
+}
+
+/** Shows the verdict in the title of the tab. It is a layout effect, because a tab that is being frozen runs no later one. */
+function useTitle(verdict: Verdict | undefined, isStale: boolean): void {
+  const known = verdict && `${SIGNS[verdict.state]} ${WORDS[verdict.state]}`;
+  const state = isStale ? '? Out of date' : known;
+  useLayoutEffect(() => {
+    if (state !== undefined) document.title = `${state} · Flotilla`;
+    return () => {
+      document.title = 'Flotilla';
+    };
+  }, [state]);
 }
 
 export function StatusLine(props: {

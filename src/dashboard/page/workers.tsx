@@ -19,8 +19,10 @@ export function Workers(props: {
   readonly nodesLeftOut: number;
   readonly failing: readonly FailingCallsView[];
   readonly history: ClusterHistory | undefined;
+  /** Why the history is out of date. */
+  readonly trouble: string | undefined;
 }) {
-  const { nodes, nodesLeftOut, failing, history } = props;
+  const { nodes, nodesLeftOut, failing, history, trouble } = props;
   const [open, setOpen] = useState<string | undefined>(undefined);
   const [isExpanded, setIsExpanded] = useState(false);
   const failingOn = ({ id }: NodeView) => failing.find(({ workers }) => workers.includes(id))?.method;
@@ -36,7 +38,7 @@ export function Workers(props: {
   ];
   const shown = isExpanded ? rows : rows.slice(0, COLLAPSED_ROWS);
   return (
-    <Panel id="workers" title="Workers" note="now and over the last hour">
+    <Panel id="workers" title="Workers" note="now and over the last hour" trouble={trouble}>
       {workers.length === 0 && <Mark level="bad">no worker is registered</Mark>}
       <Table columns={['Worker', ...FIGURES.map(({ title }) => title)]}>
         {shown.map(({ id, worker }) => (

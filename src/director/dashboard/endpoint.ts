@@ -1,12 +1,10 @@
 import type { AccessControl } from '../../access/index.js';
 import type { ClusterStatus } from '../../admin/index.js';
 import { nodeId, RpcError, type SocketAddress } from '../../base/index.js';
-import { allFingerprints } from '../../certs/index.js';
 import { Dashboard, type DashboardSource, type JobAction } from '../../dashboard/index.js';
 import { type AuditLog, type NodeReporter, type NodeRuntime, serveHttp } from '../../node/index.js';
 import type { HttpEndpoint } from '../../observability/index.js';
 import { CallingPeer, type ChannelPool } from '../../rpc/index.js';
-import { certificateDateMs } from '../../system/index.js';
 import { readPeerCertificate, type TlsOptions } from '../../transport/index.js';
 import { type ClusterHandlersDependencies, membersOf } from '../cluster-handlers.js';
 import { type DirectorHttpOption, dashboardOptionsOf } from './http-option.js';
@@ -55,26 +53,13 @@ export async function openDirectorHttp(
       const facts = readPeerCertificate(certificate);
       return typeof facts === 'string' ? undefined : new CallingPeer(facts.identity, access);
     },
-    accepts: (certificate) => {
-      const facts = readPeerCertificate(certificate);
-      if (typeof facts === 'string') return false;
-      const isDenied = allFingerprints(facts.identity).some((fingerprint) => director.isDenied(fingerprint));
-      return certificateDateMs(clock) <= facts.identity.notAfterMs && !isDenied;
-    },
     onForbidden: (certificate, call) => {
       const facts = certificate === undefined ? undefined : readPeerCertificate(certificate);
       access.onForbidden({ ...call, peer: typeof facts === 'object' ? facts.identity : ANONYMOUS });
     },
   };
   const dashboard = new Dashboard(source, dashboardOptionsOf(option));
-  const endpoint = await serveHttp(option, director, tls, logger, dashboard);
-  access.onChange(() => dashboard.endDenied());
-  if (endpoint === undefined) return undefined;
-  const close = async (): Promise<void> => {
-    dashboard.close();
-    await endpoint.close();
-  };
-  return { address: endpoint.address, url: endpoint.url, close };
+  return await serveHttp(option, director, tls, logger, dashboard);
 }
 
 async function actAndAudit(

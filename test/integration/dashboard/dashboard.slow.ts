@@ -1,6 +1,5 @@
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
 import { expect } from 'chai';
 import type { ClusterHistory, ClusterSnapshot, KeysPage } from '../../../src/dashboard/snapshot.js';
@@ -30,7 +29,7 @@ describe('the dashboard over HTTP', () => {
     return director;
   }
 
-  it('sends the state of the cluster and its last hour as events', async () => {
+  it('sends the state of the cluster and its last hour', async () => {
     const { dashboardUrl } = await start('127.0.0.1:0');
     const [snapshot, history] = await firstEvents(`${dashboardUrl}dashboard/live`);
     const { verdict, nodes, groups, metadata } = snapshot as ClusterSnapshot;
@@ -80,13 +79,13 @@ describe('the dashboard over HTTP', () => {
     const readOnly = await start('127.0.0.1:0');
     const own = { 'x-flotilla': 'dashboard' };
     const put = (director: Director, headers: Record<string, string>) =>
-      fetch(`${director.dashboardUrl}dashboard/key?key=shop/currency`, { method: 'PUT', body: 'CHF', headers });
+      fetch(`${director.dashboardUrl}dashboard/key?key=shop/new&revision=0`, { method: 'PUT', body: 'CHF', headers });
     expect((await put(readOnly, own)).status).to.equal(403);
     const writable = await start({ listen: '127.0.0.1:0', metadata: 'write' });
     expect((await put(writable, {})).status).to.equal(403);
-    expect((await writable.metadata.get('shop/currency'))?.text()).to.equal('EUR');
+    expect(await writable.metadata.get('shop/new')).to.equal(undefined);
     expect((await put(writable, own)).status).to.equal(200);
-    expect((await writable.metadata.get('shop/currency'))?.text()).to.equal('CHF');
+    expect((await writable.metadata.get('shop/new'))?.text()).to.equal('CHF');
     const hidden = await start({ listen: '127.0.0.1:0', metadata: 'none' });
     expect((await fetch(`${hidden.dashboardUrl}dashboard/keys`)).status).to.equal(403);
     expect((await fetch(`${hidden.dashboardUrl}dashboard/key?key=shop/currency`)).status).to.equal(403);
@@ -95,11 +94,12 @@ describe('the dashboard over HTTP', () => {
   it('stores values up to the limit of the store', async () => {
     const { dashboardUrl } = await start({ listen: '127.0.0.1:0', metadata: 'write' });
     const init = { method: 'PUT', headers: { 'x-flotilla': 'dashboard' }, body: 'v'.repeat(2_000 * 1_024) };
-    const put = async (): Promise<string> => await (await fetch(`${dashboardUrl}dashboard/key?key=large`, init)).text();
+    const put = async (): Promise<string> =>
+      await (await fetch(`${dashboardUrl}dashboard/key?key=large&revision=0`, init)).text();
     // The cluster raises its feature level shortly after its start.
     while ((await put()).includes(`a value of ${init.body.length} bytes`));
     const stored = await (await fetch(`${dashboardUrl}dashboard/key?key=large`)).json();
-    expect(stored).to.include({ sizeBytes: init.body.length });
+    expect(stored).to.nested.include({ 'item.sizeBytes': init.body.length });
   });
 
   it('logs the key requests that it rejects', async () => {
@@ -122,7 +122,13 @@ describe('the dashboard over HTTP', () => {
     expect(page.status).to.equal(200);
     expect(page.headers.get('content-security-policy')).to.match(/^default-src 'none'; script-src 'self'; /);
     expect(await page.text()).to.not.match(/https?:\/\//);
-    for (const path of ['dashboard/live', 'dashboard/work', 'dashboard/keys', 'dashboard/key?key=shop/currency']) {
+    for (const path of [
+      'dashboard/live',
+      'dashboard/history',
+      'dashboard/work',
+      'dashboard/keys',
+      'dashboard/key?key=shop/currency',
+    ]) {
       expect((await fetch(dashboardUrl + path)).status).to.equal(401);
     }
     const headers = { authorization: `Bearer ${TOKEN}` };
@@ -144,7 +150,8 @@ describe('the dashboard over HTTP', () => {
     const directorClient = await connectDirectors({ directors: [address], tls: admin.files });
     const work = () => getWith(client.files, `${director.dashboardUrl}dashboard/work`);
     const lock = await director.metadata.lock('ledger');
-    const unlock = `${director.dashboardUrl}dashboard/key?key=${lock.key}`;
+    const revision = (await director.metadata.get(lock.key))?.modRevision;
+    const unlock = `${director.dashboardUrl}dashboard/key?key=${lock.key}&revision=${revision}`;
     expect(await getWith(client.files, unlock, 'DELETE')).to.include('no permission to change');
     await getWith(admin.files, unlock, 'DELETE');
     expect(await director.metadata.get(lock.key)).to.equal(undefined);
@@ -169,60 +176,26 @@ describe('the dashboard over HTTP', () => {
     await directorClient.close();
   });
 
-  it('admits a second certificate when one has taken all live streams', async () => {
-    const { dashboardUrl } = await start('0.0.0.0:0');
-    const [greedy, other] = [
-      await testTls({ role: 'client', id: 'shop' }),
-      await testTls({ role: 'client', id: 'operator' }),
-    ];
-    const open = ({ pem: { ca, cert, key } }: typeof greedy): Promise<number | undefined> =>
-      new Promise((resolve, reject) => {
-        const onResponse = (response: IncomingMessage): void =>
-          resolve(response.resume().on('error', () => undefined).statusCode);
-        request(`${dashboardUrl}dashboard/live`, { ca, cert, key } as object, onResponse)
-          .on('error', reject)
-          .end();
-      });
-    for (let count = 0; count < 16; count += 1) expect(await open(greedy)).to.equal(200);
-    expect(await open(greedy)).to.equal(400);
-    expect(await open(other)).to.equal(200);
-    expect(await open(greedy)).to.equal(400);
-  });
-
-  it('disconnects the holder of a denied certificate', async () => {
+  it('rejects the next poll of a certificate that was denied', async () => {
     const director = await start('0.0.0.0:0');
     const [stolen, admin] = [
       await testTls({ role: 'client', id: 'stolen' }),
       await testTls({ role: 'client', id: 'operator' }),
     ];
-    const { ca, cert, key } = stolen.pem;
-    const live = new Promise<IncomingMessage>((resolve, reject) => {
-      request(`${director.dashboardUrl}dashboard/live`, { ca, cert, key } as object, resolve)
-        .on('error', reject)
-        .end();
-    });
-    const ended = new Promise((resolve) => live.then((response) => response.resume().on('close', resolve)));
-    await live;
+    const poll = (path: string) => getWith(stolen.files, `${director.dashboardUrl}dashboard/${path}`);
+    expect(JSON.parse(await poll('live'))).to.include({ director: 'd1' });
     const address = `127.0.0.1:${director.address.port}`;
     const directorClient = await connectDirectors({ directors: [address], tls: admin.files });
-    const fingerprint = new X509Certificate(cert).fingerprint256.replaceAll(':', '').toLowerCase();
+    const fingerprint = new X509Certificate(stolen.pem.cert).fingerprint256.replaceAll(':', '').toLowerCase();
     await directorClient.admin(address).denyCertificate(fingerprint);
-    await ended;
     await directorClient.close();
+    for (const path of ['live', 'history']) expect(await poll(path)).to.equal('the certificate is on the deny list\n');
   });
 });
 
-/** Reads the first two server-sent events. */
+/** Reads what a page receives first: the snapshot at `url`, and the history. */
 async function firstEvents(url: string): Promise<unknown[]> {
-  const ended = new AbortController();
-  const response = await fetch(url, { signal: ended.signal });
-  let text = '';
-  for await (const part of response.body as unknown as AsyncIterable<Uint8Array>) {
-    text += Buffer.from(part).toString();
-    if (text.split('\n\n').length > 2) break;
-  }
-  ended.abort();
-  return text.split('\n\n', 2).map((event) => JSON.parse(event.slice(event.indexOf('data: ') + 6)));
+  return await Promise.all([url, new URL('history', url)].map(async (each) => await (await fetch(each)).json()));
 }
 
 function getWith(

@@ -1,4 +1,6 @@
+import { once } from 'node:events';
 import { request } from 'node:https';
+import { text } from 'node:stream/consumers';
 import { expect } from 'chai';
 import * as v from 'valibot';
 import { defineActor, implementActor } from '../../../src/actors/index.js';
@@ -196,19 +198,13 @@ describe('failing calls in a cluster', () => {
   /** The first snapshot in which calls fail. */
   async function snapshotFor(id: string): Promise<ClusterSnapshot> {
     const { ca, cert, key } = (await testTls({ role: 'client', id })).pem;
-    const live = await new Promise<AsyncIterable<string>>((resolve, reject) => {
-      request(`${director.dashboardUrl}dashboard/live`, { ca, cert, key } as object, (response) =>
-        resolve(response.setEncoding('utf8')),
-      )
-        .on('error', reject)
-        .end();
-    });
-    let text = '';
-    for await (const part of live) {
-      text += part;
-      const json = /^event: snapshot\ndata: (.*"latest":.*)\n/m.exec(text)?.[1];
-      if (json !== undefined) return JSON.parse(json);
+    for (;;) {
+      const [response] = await once(
+        request(`${director.dashboardUrl}dashboard/live`, { ca, cert, key } as object).end(),
+        'response',
+      );
+      const json = await text(response);
+      if (json.includes('"latest":')) return JSON.parse(json);
     }
-    throw new Error('the director has ended the stream');
   }
 });

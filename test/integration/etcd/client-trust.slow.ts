@@ -178,14 +178,6 @@ describe('client certificates of open connections to the etcd and HTTPS ports', 
     await until(() => session.destroyed);
   });
 
-  it("ends the dashboard's events for a removed CA", async () => {
-    const events = (await send(await agentOf([old]), 'http', '/dashboard/live')).resume();
-    replace('ca.crt', kept.pem);
-    await distrusted();
-    skippedMs += 15_000;
-    await once(events, 'error');
-  });
-
   for (const port of ['etcd', 'http']) {
     it(`${port}: closes an HTTP/1.1 connection of a removed CA after a response, and refuses the next`, async () => {
       const agent = await agentOf([old]);

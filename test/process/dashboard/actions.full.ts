@@ -122,8 +122,8 @@ describe("the dashboard's actions in a browser", () => {
   });
 
   it('reports that someone else has retried the job, and shows its new state', async () => {
-    await jobs(client).method('mail.hang').get('stuck').retry();
     await click('Retry job');
+    await jobs(client).method('mail.hang').get('stuck').retry();
     await click('Retry job', 'dialog');
     await text('dialog .bad', 'cannot retry a job whose state is');
     await page.keyboard.press('Escape');

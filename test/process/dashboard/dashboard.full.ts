@@ -104,14 +104,18 @@ describe('the dashboard in a browser', () => {
     await directors.output(['kv', 'put', 'shop/currency', 'EUR']);
     await page.locator('#prefix').focus();
     await page.keyboard.type('shop/');
+    await page.waitForResponse(/prefix=shop%2F$/);
     await text('.keys .name', 'shop/currency');
-    // The field is followed by "Refresh", "New key" and the first key.
-    for (const _button of ['Refresh', 'New key', 'shop/currency']) await page.keyboard.press('Tab');
+    // The field is followed by "New key" and the first key.
+    for (const _button of ['New key', 'shop/currency']) await page.keyboard.press('Tab');
     await page.keyboard.press('Enter');
     await page.locator('.open-key textarea').waitFor();
     await page.keyboard.press('Tab');
     await page.keyboard.press('Control+A');
     await page.keyboard.type('CHF');
+    await page.keyboard.press('Tab');
+    await page.keyboard.press('Enter');
+    await text('dialog h2', 'Overwrite key shop/currency?');
     await page.keyboard.press('Tab');
     await page.keyboard.press('Enter');
     await text('.keys .value', 'CHF');

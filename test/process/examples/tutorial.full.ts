@@ -23,14 +23,8 @@ const PROSE: Readonly<Record<string, (up: Started, reader: Reader) => Promise<vo
   async dashboard(up) {
     const [, url = ''] = await up.sees(/role=cluster .* dashboard=(\S+)/);
     expect(await (await fetch(url)).text()).to.include('dashboard/page.js');
-    const { body } = await fetch(new URL('dashboard/live', url));
-    let events = '';
-    const hasCluster = (): boolean => ['d3', 'w3', 'primes.count'].every((name) => events.includes(`"${name}"`));
-    for await (const chunk of body ?? []) {
-      events += Buffer.from(chunk).toString();
-      if (hasCluster()) break;
-    }
-    expect(hasCluster(), events).to.equal(true);
+    const snapshot = await (await fetch(new URL('dashboard/live', url))).text();
+    for (const name of ['d3', 'w3', 'primes.count']) expect(snapshot).to.include(`"${name}"`);
   },
   async Stop(up, reader) {
     const [, url = ''] = await up.sees(/role=cluster .* dashboard=(\S+)/);

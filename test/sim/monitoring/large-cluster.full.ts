@@ -1,10 +1,8 @@
-import type { IncomingMessage, ServerResponse } from 'node:http';
-import { Writable } from 'node:stream';
 import { expect } from 'chai';
 import { nodeId, silentLogger } from '../../../src/base/index.js';
 import { surveyCluster } from '../../../src/cli/survey-cluster.js';
-import { Dashboard, type DashboardSource } from '../../../src/dashboard/index.js';
-import type { ClusterSnapshot } from '../../../src/dashboard/snapshot.js';
+import type { DashboardSource } from '../../../src/dashboard/index.js';
+import { LiveData } from '../../../src/dashboard/live-data.js';
 import type { Director } from '../../../src/director/index.js';
 import type { Worker } from '../../../src/worker/index.js';
 import { SimulatedCluster } from '../cluster/simulated-cluster.js';
@@ -38,33 +36,24 @@ describe('the views of a cluster with 300 workers', () => {
       status: () => director.status(),
       members: () => members,
     };
-    const dashboard = new Dashboard(source as DashboardSource, { metadata: 'none' });
-    const events: string[] = [];
-    const socket = new Writable({
-      highWaterMark: 16_384,
-      write: (chunk, _, done) => {
-        events.push(...String(chunk).split('\n\n'));
-        cluster.clock.setTimer(1, () => done());
-      },
-    });
-    const response = Object.assign(socket, { writeHead: () => undefined, flushHeaders: () => undefined });
-    await dashboard.answer({ socket: {} } as IncomingMessage, response as unknown as ServerResponse, '/dashboard/live');
-    const dataOf = (type: string) =>
-      events
-        .filter((event) => event.startsWith(`event: ${type}`))
-        .map((event) => JSON.parse(event.split('\ndata: ')[1]!));
-    await cluster.clock.advance(9_000);
-    const victim = (dataOf('snapshot')[0] as ClusterSnapshot).nodes[1]!.id;
+    const live = new LiveData(source as DashboardSource);
+    const snapshots = [await cluster.run(live.snapshot())];
+    const watch = async (rounds: number): Promise<void> => {
+      for (let round = 0; round < rounds; round += 1) {
+        await cluster.clock.advance(2_000);
+        snapshots.push(await cluster.run(live.snapshot()));
+      }
+    };
+    await watch(4);
+    const victim = snapshots[0]!.nodes[1]!.id;
     cluster.kill(workers.find(({ id }) => id === victim)!);
-    await cluster.clock.advance(12_000);
-    dashboard.close();
+    await watch(6);
 
-    const snapshots: ClusterSnapshot[] = dataOf('snapshot');
     const silent = snapshots.flatMap(({ nodes }) =>
       nodes.filter(({ state }) => state === 'silent').map(({ id }) => id),
     );
     expect([...new Set(silent)]).to.deep.equal([victim]);
     expect(snapshots.every(({ groups, nodesLeftOut }) => groups.length === 1 && nodesLeftOut === 101)).to.equal(true);
-    expect(Object.keys(dataOf('history').at(-1).workers)).to.have.length(199);
+    expect(Object.keys(JSON.parse(await cluster.run(live.historyJson())).workers)).to.have.length(199);
   });
 });
