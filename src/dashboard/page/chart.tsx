@@ -73,7 +73,6 @@ export function Plot(props: PlotProps) {
     const create = (): void => {
       chart.current?.destroy();
       chart.current = new uPlot(optionsOf(parent, props), latest.current, parent);
-      show(chart.current, latest.current, x);
     };
     create();
     const resized = new ResizeObserver(() => chart.current?.setSize({ width: parent.clientWidth, height }));
@@ -87,15 +86,17 @@ export function Plot(props: PlotProps) {
     };
   }, []);
   useEffect(() => {
-    if (chart.current !== undefined) show(chart.current, data, x);
+    chart.current?.setData(data);
   }, [data]);
   return <div class="chart" ref={container} role="img" aria-label={label} />;
 }
 
-function show(chart: uPlot, data: uPlot.AlignedData, { isTime }: HorizontalAxis): void {
-  chart.setData(data);
-  const isPointerOutside = (chart.cursor.left ?? -1) < 0;
-  if (isTime && isPointerOutside && data[0].length > 0) chart.setLegend({ idx: data[0].length - 1 });
+/** Formats a value of the legend: that under the pointer, or else the latest one of a chart over time. */
+function legendOf(format: (value: number) => string, isTime: boolean): uPlot.Series.Value {
+  return ({ data }, pointed, series, index) => {
+    const value = index === null && isTime ? data[series]?.at(-1) : pointed;
+    return typeof value === 'number' ? format(value) : '–';
+  };
 }
 
 function optionsOf(parent: HTMLElement, { x, series, marks = [], height, topMin }: PlotProps): uPlot.Options {
@@ -137,14 +138,14 @@ function optionsOf(parent: HTMLElement, { x, series, marks = [], height, topMin 
     },
     hooks: { draw: [(chart) => drawMarks(chart, marks, colourOf('--text'), style.fontFamily)] },
     series: [
-      { label: x.label, value: (_chart, value) => (value === null ? '–' : x.format(value)) },
+      { label: x.label, value: legendOf(x.format, isTime) },
       ...series.map(({ label, dash, colour = dash === undefined ? '--accent' : '--text', format }) => ({
         label,
         stroke: colourOf(colour),
         width: 1.5,
-        points: { show: hasPoints, ...(!isTime && !hasPoints && { filter: isolatedPoints }) },
+        points: { show: hasPoints, ...(!hasPoints && { filter: isolatedPoints }) },
         ...(dash === undefined ? {} : { dash: [...dash] }),
-        value: (_chart: uPlot, value: number | null) => (value === null ? '–' : format(value)),
+        value: legendOf(format, isTime),
       })),
     ],
   };
@@ -206,17 +207,13 @@ export function Sparkline(props: {
   const steps = shownSteps(values.length);
   const step = SPARK_WIDTH / (steps - 1);
   const first = steps - values.length;
-  let isOpen = false;
   const path = values
     .map((value, at) => {
-      if (value === null) {
-        isOpen = false;
-        return '';
-      }
-      const command = isOpen ? 'L' : 'M';
-      isOpen = true;
+      if (value === null) return '';
       const y = max === 0 ? SPARK_HEIGHT : SPARK_HEIGHT - (Math.min(value, max) / max) * SPARK_HEIGHT;
-      return `${command}${((first + at) * step).toFixed(1)} ${(y + 1).toFixed(1)}`;
+      const point = `${((first + at) * step).toFixed(1)} ${(y + 1).toFixed(1)}`;
+      // A line of length 0 shows a value between two gaps as a dot.
+      return typeof values[at - 1] === 'number' ? `L${point}` : `M${point}h0`;
     })
     .join('');
   return (
