@@ -43,7 +43,7 @@ export class LoadProgress {
               : `${formatCount(calls)}/${formatCount(callsMax)}`,
             `${rate(calls - last.calls)}/s`,
             ...(messages === 0 ? [] : [`${rate(messages - last.messages)} messages/s`]),
-            ...(messages > 0 && record.calls === 0 ? [] : [50, 99]).map(
+            ...(record.latencies.count === 0 ? [] : [50, 99]).map(
               (percentile) => `p${percentile} ${milliseconds(record.latencies.percentileMs(percentile))}`,
             ),
             ...(record.failed === 0 ? [] : [`${formatCount(record.failed)} failed`]),

@@ -32,7 +32,8 @@ export function summaryOf(report: LoadReport): Pair[] {
   ];
   const figures: Pair[] = [
     ['throughput', `${formatRate(report.callsPerSecond)}/s over ${seconds(report.measuredMs)}`],
-    ...PERCENTILES.map(([name, key]): Pair => [name, milliseconds(latencyMs[key])]),
+    // The maximum is 0 only if no call has ended.
+    ...(latencyMs.max === 0 ? [] : PERCENTILES).map(([name, key]): Pair => [name, milliseconds(latencyMs[key])]),
   ];
   return [
     [kind === 'script' ? 'script' : 'method', loadText(report)],

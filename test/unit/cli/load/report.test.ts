@@ -219,6 +219,13 @@ describe('progress', () => {
     expect(shown(false)).to.equal('1/10 s  2,000/s  p50 2 ms  p99 2 ms\n2/10 s  1/s  p50 2 ms  p99 2 ms  1 failed\n');
   });
 
+  it('shows no latency before a call has ended', () => {
+    let text = '';
+    const output = { isTTY: false, columns: 60, write: (more: string) => (text += more) };
+    new LoadProgress(output, { durationMs: 10_000 }).show(1_000, new LoadRecord(), 0);
+    expect(text).to.equal('1/10 s  0/s\n');
+  });
+
   it('is one line on a terminal, redrawn, cut to the width and then cleared', () => {
     const text = shown(true);
     expect(text).to.not.include('\n');
