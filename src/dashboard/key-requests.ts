@@ -63,16 +63,15 @@ export async function changeKey(
     throw forbidden(`write:${key}`, `no permission to change ${JSON.stringify(key)}: see --http-metadata`);
   }
   const revision = revisionOf(query);
-  const value = request.method === 'DELETE' ? undefined : await bodyOf(request);
-  const current = await metadata.get(key, LATEST);
-  if ((current?.modRevision ?? 0) !== revision) return conflictOf(revision);
-  // Every change of the lease gives the key a new revision, so the comparison covers the lease too.
-  const operation = value === undefined ? { delete: key } : { put: key, value, lease: current?.lease };
+  const operation =
+    request.method === 'DELETE'
+      ? { delete: key }
+      : { put: key, value: await bodyOf(request), keepsLease: revision !== 0 };
   const transaction = { if: [{ key, modRevision: revision }], do: [operation] };
   const { succeeded } = await metadata.txn(transaction, { timeoutMs: TIMEOUT_MS });
   // The page next reads from this director's replica. This read waits until the replica has applied the transaction,
   // whose outcome stands even if the read fails.
-  await metadata.get(key, LATEST).catch(() => undefined);
+  await metadata.get(key, { consistency: 'linearizable', timeoutMs: TIMEOUT_MS }).catch(() => undefined);
   return succeeded ? undefined : conflictOf(revision);
 }
 
@@ -134,4 +133,3 @@ const PREVIEW_BYTES = 160;
 const VALUE_BYTES = 64 * 1_024;
 const CARRIAGE_RETURN = 0x0d;
 const TIMEOUT_MS = 5_000;
-const LATEST = { consistency: 'linearizable', timeoutMs: TIMEOUT_MS } as const;

@@ -25,6 +25,8 @@ export type TxnOperation =
       readonly lease?: number | { readonly id: number } | undefined;
       /** Returns the previous entry. */
       readonly returnPrevious?: boolean | undefined;
+      /** The key, which must exist, keeps its lease, even that of another identity. It is etcd's `ignore_lease`. @internal */
+      readonly keepsLease?: boolean | undefined;
     }
   | { readonly delete: KeySelector; readonly returnPrevious?: boolean | undefined }
   | {
@@ -109,8 +111,15 @@ function opOf(given: TxnOperation): TxnOp {
   const kind = onlyOneOf(given ?? {}, ['put', 'delete', 'get'], 'an operation');
   const operation = OPERATION_OPTIONS[kind].read(given);
   if ('put' in operation) {
-    const { put, value, lease, returnPrevious = false } = operation;
-    return { type: 'put', key: keyOf(put), value: bytesOfValue(value), lease: leaseIdOf(lease), returnPrevious };
+    const { put, value, lease, returnPrevious = false, keepsLease } = operation;
+    const op = {
+      type: 'put',
+      key: keyOf(put),
+      value: bytesOfValue(value),
+      lease: leaseIdOf(lease),
+      returnPrevious,
+    } as const;
+    return keepsLease === true ? { ...op, keepsLease } : op;
   }
   if ('delete' in operation) {
     return { type: 'delete', range: keyRangeOf(operation.delete), returnPrevious: operation.returnPrevious ?? false };

@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { request } from 'node:https';
 import { expect } from 'chai';
-import type { ClusterHistory, ClusterSnapshot, KeysPage } from '../../../src/dashboard/snapshot.js';
+import type { ClusterHistory, ClusterSnapshot, KeysPage, KeyView } from '../../../src/dashboard/snapshot.js';
 import { type AuditEntry, connectDirectors } from '../../../src/entries/admin.js';
 import { ClusterClient, Director, type DirectorOptions, readiness, silentLogger, Worker } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
@@ -89,6 +89,47 @@ describe('the dashboard over HTTP', () => {
     const hidden = await start({ listen: '127.0.0.1:0', metadata: 'none' });
     expect((await fetch(`${hidden.dashboardUrl}dashboard/keys`)).status).to.equal(403);
     expect((await fetch(`${hidden.dashboardUrl}dashboard/key?key=shop/currency`)).status).to.equal(403);
+  });
+
+  it('changes a key only at the revision that the page has shown, and keeps its lease', async () => {
+    const { dashboardUrl, address } = await start({ listen: '127.0.0.1:0', metadata: 'write' });
+    // The lease belongs to another identity than the director.
+    const tls = (await testTls({ role: 'client', id: 'shop' })).files;
+    await using client = await ClusterClient.connect({ directors: `127.0.0.1:${address.port}`, tls });
+    const { metadata } = client;
+    const change = async (method: string, revision: number | string): Promise<number> => {
+      const init = { method, headers: { 'x-flotilla': 'dashboard' }, body: method === 'PUT' ? 'typed' : null };
+      return (await fetch(`${dashboardUrl}dashboard/key?key=session&revision=${revision}`, init)).status;
+    };
+    await using lease = await metadata.lease(600_000);
+    const old = await metadata.put('session', 'old', { lease });
+    const { revision } = await metadata.put('session', 'newer', { lease });
+    for (const method of ['PUT', 'DELETE']) {
+      for (const shown of [0, old.revision]) expect(await change(method, shown)).to.equal(409);
+      for (const invalid of ['', '-1', 'x']) expect(await change(method, invalid)).to.equal(400);
+    }
+    expect((await metadata.get('session'))?.text()).to.equal('newer');
+
+    const racing = await Promise.all(Array.from({ length: 4 }, () => change('PUT', revision)));
+    expect(racing.sort()).to.deep.equal([200, 409, 409, 409]);
+    const saved = (await metadata.get('session'))!;
+    expect([saved.text(), saved.lease]).to.deep.equal(['typed', lease.id]);
+    expect(await change('DELETE', saved.modRevision)).to.equal(200);
+    expect(await change('PUT', saved.modRevision), 'a deleted key').to.equal(409);
+    expect(await metadata.get('session')).to.equal(undefined);
+  });
+
+  it('marks the values that a text field would damage', async () => {
+    const { dashboardUrl, metadata } = await start('127.0.0.1:0');
+    const whyReadOnly = async (value: string | Uint8Array): Promise<string | undefined> => {
+      await metadata.put('key', value);
+      const { item } = (await (await fetch(`${dashboardUrl}dashboard/key?key=key`)).json()) as { item: KeyView };
+      return item.whyReadOnly;
+    };
+    expect(await whyReadOnly('é'.repeat(32_768))).to.equal(undefined);
+    expect(await whyReadOnly('é'.repeat(32_769))).to.include('64 KiB');
+    expect(await whyReadOnly(new Uint8Array([0xff]))).to.include('UTF-8');
+    expect(await whyReadOnly('a\r\nb')).to.include('carriage returns');
   });
 
   it('stores values up to the limit of the store', async () => {
