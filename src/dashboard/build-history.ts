@@ -14,8 +14,10 @@ export interface ProcessHistory {
 /** Aligns the last hour of all processes on one time axis. Those of one worker share its columns. */
 export function buildHistory(processes: readonly ProcessHistory[], nowMs: number, wallMs: number): ClusterHistory {
   const known = processes.flatMap(({ id, role, history, answeredMs }) => {
-    const lateSteps = Math.floor((nowMs - answeredMs + history.ageMs) / history.stepMs);
-    return history.stepMs === STEP_MS ? [{ id, role, history, lateSteps }] : [];
+    const ageMs = nowMs - answeredMs + history.ageMs;
+    const lateSteps = Math.floor(ageMs / STEP_MS);
+    const endMs = Math.round(wallMs - (ageMs % STEP_MS));
+    return history.stepMs === STEP_MS ? [{ id, role, history, lateSteps, endMs }] : [];
   });
   const steps = Math.min(
     STEPS_MAX,
@@ -50,7 +52,7 @@ export function buildHistory(processes: readonly ProcessHistory[], nowMs: number
   );
   return {
     stepMs: STEP_MS,
-    endMs: wallMs,
+    endMs: Math.max(wallMs - STEP_MS, ...known.map(({ endMs }) => endMs)),
     steps,
     classes: {
       control: sum('control'),
@@ -64,9 +66,11 @@ export function buildHistory(processes: readonly ProcessHistory[], nowMs: number
       Array.from(workers, ([id, own]): [string, WorkerHistory] => [
         id,
         {
+          endMs: own.reduce((latest, each) => (each.lateSteps <= latest.lateSteps ? each : latest)).endMs,
           callsPerS: column(own, ({ data, bulk }, at) => perSecond((data[at] ?? 0) + (bulk[at] ?? 0))),
           failuresPerS: column(own, ({ failed }, at) => perSecond(failed[at])),
-          p99Ms: column(own, ({ p99Ms }, at) => p99Ms[at] ?? 0),
+          // A node reports 0 for a step in which no handler has finished. A measured time is never 0.
+          p99Ms: column(own, ({ p99Ms }, at) => p99Ms[at] || Number.NaN),
           load: column(own, ({ load }, at) => load[at] ?? 0),
         },
       ]),

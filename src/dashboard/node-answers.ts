@@ -79,7 +79,7 @@ export class NodeAnswers {
         (a, b) => Number(b.member.role === 'director') - Number(a.member.role === 'director') || a.askedMs - b.askedMs,
       )
       .slice(0, Math.max(0, ASKED_MAX - this.running));
-    const isFirst = due.some(({ answeredMs, error }) => answeredMs === undefined && error === undefined);
+    const isFirst = due.some((answer) => !isRecent(answer, nowMs) && answer.error === undefined);
     const asking = Promise.all(due.map((answer) => this.ask(answer, nowMs)));
     await waitAtMost(this.source.clock, isFirst ? TIMEOUT_MS : GRACE_MS, asking);
   }
@@ -133,14 +133,22 @@ function newAnswer(member: ClusterMember): NodeAnswer {
   return { member, askedMs: 0, isPending: false, answeredMs: undefined, ...nothing };
 }
 
+/** An answer from before a time in which nobody looked says nothing about the node's present state or rates. */
+function isRecent({ answeredMs }: NodeAnswer, nowMs: number): boolean {
+  return answeredMs !== undefined && nowMs - answeredMs <= RECENT_MS;
+}
+
 function accept(answer: NodeAnswer, nowMs: number, activity: NodeActivity, status: ClusterStatus | undefined): void {
-  answer.previous = answer.activity?.startedWallMs === activity.startedWallMs ? answer.activity : undefined;
+  const isSameProcess = answer.activity?.startedWallMs === activity.startedWallMs;
+  answer.previous = isSameProcess && isRecent(answer, nowMs) ? answer.activity : undefined;
   Object.assign(answer, { answeredMs: nowMs, activity, status, error: undefined });
 }
 
 const ACTIVITY = methodRef(NodeService, 'activity');
 const STATUS = methodRef(ClusterService, 'status');
 const TIMEOUT_MS = 1_500;
+/** Longer than it takes to poll all nodes of a large cluster. */
+const RECENT_MS = 15_000;
 /** How long to wait for late answers before showing the others. */
 const GRACE_MS = 250;
 /** The maximum number of concurrent polls. In a larger cluster each worker is polled less often. */

@@ -174,7 +174,7 @@ export type EventType =
 /** The last hour, as columns for charts. The same index means the same time in every column. */
 export interface ClusterHistory {
   readonly stepMs: number;
-  /** The wall-clock time of the last values. */
+  /** The wall-clock time of the last values. The steps of nodes end at different times, and this is the latest. */
   readonly endMs: number;
   readonly steps: number;
   /** Calls and bytes per second in each traffic class. */
@@ -184,8 +184,10 @@ export interface ClusterHistory {
 
 export type TrafficColumn = 'control' | 'data' | 'bulk' | 'controlBytes' | 'dataBytes' | 'bulkBytes';
 
-/** Missing values are `null`: the worker was not running. */
+/** Missing values are `null`: the worker was not running, or has measured nothing. */
 export interface WorkerHistory {
+  /** The wall-clock time of this worker's last values. */
+  readonly endMs: number;
   readonly callsPerS: readonly (number | null)[];
   readonly failuresPerS: readonly (number | null)[];
   readonly p99Ms: readonly (number | null)[];

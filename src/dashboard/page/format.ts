@@ -14,6 +14,7 @@ export function count(value: number): string {
 export function ms(value: number | undefined): string {
   if (value === undefined) return '–';
   if (value >= 100) return count(Math.round(value));
+  if (value > 0 && value < 0.005) return '<0.01';
   return value >= 10 ? value.toFixed(1) : value.toFixed(2);
 }
 

@@ -141,13 +141,13 @@ function Details(props: {
 }) {
   const { id, worker, history } = props;
   const own = history.workers[id];
-  const { endMs, stepMs } = history;
   return (
     <tr class="details">
       <td colSpan={FIGURES.length + 1}>
         {worker !== undefined && (
           <p class="note">
-            {worker.address}, version {worker.version ?? 'unknown'}, {worker.inFlight ?? 0} calls in flight
+            {worker.address}, version {worker.version ?? 'unknown'}
+            {worker.inFlight !== undefined && `, ${plural(worker.inFlight, 'call')} in flight`}
           </p>
         )}
         {own !== undefined && (
@@ -156,8 +156,8 @@ function Details(props: {
               <Chart
                 key={column}
                 label={`${title} of ${id}`}
-                endMs={endMs}
-                stepMs={stepMs}
+                endMs={own.endMs}
+                stepMs={history.stepMs}
                 series={[{ label: title, values: own[column], format }]}
               />
             ))}

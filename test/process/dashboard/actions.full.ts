@@ -150,6 +150,23 @@ describe("the dashboard's actions in a browser", () => {
     expect(await isPaused()).to.equal(false);
   });
 
+  it('survives tokens in another alphabet, and accepts pasted whitespace', async () => {
+    const pasted = (token: string): string => `\u00a0\t${token}\u200b `;
+    await visit(urls.guarded);
+    await enter('#token', 'секретный-токен-теста');
+    await text('.sign-in .bad', 'only Latin letters');
+    await page.evaluate("sessionStorage.setItem('token', 'секрет')");
+    await page.reload();
+    await enter('#token', pasted(READ_TOKEN));
+    await click('Pause mail.send');
+    await enter('#action-token', 'секретный-токен-теста');
+    await text('dialog .bad', 'only Latin letters');
+    await enter('#action-token', pasted(ACTION_TOKEN));
+    await click('Resume mail.send');
+    await click('Resume queue', 'dialog');
+    await page.getByLabel('Pause mail.send').waitFor();
+  });
+
   it('lets no other origin act or frame the page, even with the token', async () => {
     await visit(`http://127.0.0.1:${(otherSite.address() as AddressInfo).port}/`);
     const target = urls.follower + PAUSE;

@@ -33,7 +33,16 @@ export class TestBrowser {
   }
 
   async open(url: string, width = 1280): Promise<Page> {
-    const page = await this.browser.newPage({ viewport: { width, height: 800 } });
+    const context = await this.browser.newContext({ viewport: { width, height: 800 } });
+    return await this.visit(await context.newPage(), url);
+  }
+
+  /** Opens the same address in another tab. Unlike the pages of `open`, tabs share their connections. */
+  async openTab(page: Page): Promise<Page> {
+    return await this.visit(await page.context().newPage(), page.url());
+  }
+
+  private async visit(page: Page, url: string): Promise<Page> {
     page.setDefaultTimeout(30_000);
     page.on('console', (message) => {
       if (message.type() === 'error') this.complaints.push(message.text());

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { formatAddress, pause } from '../../../src/base/index.js';
+import { LiveData } from '../../../src/dashboard/live-data.js';
 import { NodeAnswers } from '../../../src/dashboard/node-answers.js';
 import type { DashboardSource } from '../../../src/dashboard/source.js';
 import { SimulatedCluster } from './simulated-cluster.js';
@@ -51,5 +52,47 @@ describe('the dashboard of a director', () => {
     members = [];
     expect(await countAfter(3_500_000)).to.equal(2);
     expect(await countAfter(101_000)).to.equal(0);
+  });
+});
+
+describe('the live data of a dashboard', () => {
+  async function start() {
+    const cluster = new SimulatedCluster('dashboard');
+    const director = await cluster.director();
+    const members = await cluster.run(cluster.directorClient().members({ timeoutMs: 5_000 }));
+    const polls = { count: 0 };
+    const source = {
+      id: 'viewer',
+      clock: cluster.clock,
+      channels: cluster.channels('viewer', 'director'),
+      status: () => director.status(),
+      members: () => {
+        polls.count += 1;
+        return members;
+      },
+    };
+    return { cluster, polls, live: new LiveData(source as unknown as DashboardSource) };
+  }
+
+  it('polls the nodes once per round for any number of browsers, and never without one', async () => {
+    const { cluster, polls, live } = await start();
+    await cluster.clock.advance(10_000);
+    expect(polls.count).to.equal(0);
+    for (let browser = 0; browser < 50; browser += 1) {
+      await cluster.run(Promise.all([live.snapshot(), live.historyJson()]));
+      await cluster.clock.advance(100);
+    }
+    await cluster.clock.advance(10_000);
+    expect(polls.count).to.equal(3);
+  });
+
+  it('shows no rate that spans a time in which nobody looked', async () => {
+    const { cluster, live } = await start();
+    const rateAfter = async (pauseMs: number): Promise<number | undefined> => {
+      await cluster.clock.advance(pauseMs);
+      return (await cluster.run(live.snapshot())).nodes[0]?.callsPerS;
+    };
+    const rates = [await rateAfter(0), await rateAfter(2_000), await rateAfter(60_000), await rateAfter(2_000)];
+    expect(rates).to.deep.equal([undefined, 0, undefined, 0]);
   });
 });

@@ -33,6 +33,20 @@ describe('the last hour of a cluster', () => {
     expect(classes.data).to.deep.equal([1, 2, 0, 4]);
   });
 
+  it('labels the last values with the time at which they were measured', () => {
+    const { endMs, workers } = buildHistory(
+      [worker('w1', [1], 14_000), worker('w2', [1], 3_000, 99_000)],
+      100_000,
+      500_000,
+    );
+    expect([workers.w1?.endMs, workers.w2?.endMs, endMs]).to.deep.equal([486_000, 496_000, 496_000]);
+  });
+
+  it('has no latency for a step without calls', () => {
+    const { p99Ms, callsPerS } = buildHistory([worker('w1', [15, 0], 0)], 100_000, 0).workers.w1 ?? {};
+    expect({ p99Ms, callsPerS }).to.deep.equal({ p99Ms: [15, null], callsPerS: [2, 0] });
+  });
+
   it('has no steps before the first figures', () => {
     expect(buildHistory([], 0, 0)).to.include({ steps: 0 });
   });
