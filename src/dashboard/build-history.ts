@@ -14,9 +14,9 @@ export interface ProcessHistory {
 /** Aligns the last hour of all processes on one time axis. Those of one worker share its columns. */
 export function buildHistory(processes: readonly ProcessHistory[], nowMs: number, wallMs: number): ClusterHistory {
   const known = processes.flatMap(({ id, role, history, answeredMs }) => {
-    const ageMs = nowMs - answeredMs + history.ageMs;
-    const lateSteps = Math.floor(ageMs / STEP_MS);
-    const endMs = Math.round(wallMs - (ageMs % STEP_MS));
+    // A step that has ended since the last poll does not make a node late, or the last sums would lack that node.
+    const lateSteps = Math.floor((nowMs - answeredMs) / STEP_MS);
+    const endMs = Math.round(wallMs - (nowMs - answeredMs + history.ageMs) + lateSteps * STEP_MS);
     return history.stepMs === STEP_MS ? [{ id, role, history, lateSteps, endMs }] : [];
   });
   const steps = Math.min(
@@ -52,7 +52,7 @@ export function buildHistory(processes: readonly ProcessHistory[], nowMs: number
   );
   return {
     stepMs: STEP_MS,
-    endMs: Math.max(wallMs - STEP_MS, ...known.map(({ endMs }) => endMs)),
+    endMs: Math.max(0, ...known.map(({ endMs }) => endMs)),
     steps,
     classes: {
       control: sum('control'),

@@ -76,6 +76,7 @@ export class Dashboard implements HttpPages {
       throw RpcError.of('NO_LEADER', 'the director is still bootstrapping or joining its cluster');
     const query = new URL(url, 'http://director').searchParams;
     const reader = this.readerOf(request);
+    if (path === WORK) this.demandLeader();
     if (path !== KEY) {
       sendJson(
         response,
@@ -101,6 +102,7 @@ export class Dashboard implements HttpPages {
     if (this.metadataAccess === 'none') {
       throw RpcError.of('FORBIDDEN', 'no permission to read jobs: see --http-metadata', { details: { right: 'read' } });
     }
+    this.demandLeader();
     const query = new URL(request.url ?? '', 'http://director').searchParams;
     const reader = this.jobReaderOf(request, response);
     if (path !== JOB) {
@@ -126,6 +128,12 @@ export class Dashboard implements HttpPages {
     const action = parseAction(new URL(request.url ?? '', 'http://director').searchParams);
     await this.source.act(certificateOf(request)?.raw, remoteOf(request), action);
     sendJson(response, 200, {});
+  }
+
+  /** Polls do not wait for an election, because they would occupy the browser's few connections. @throws RpcError `NO_LEADER` */
+  private demandLeader(): void {
+    const leader = this.source.status().groups.find(({ id }) => id === 0)?.leader;
+    if (leader === undefined) throw RpcError.of('NO_LEADER', 'the directors have no leader');
   }
 
   /** Jobs are stored values, so a dashboard that shows no keys shows no jobs. */

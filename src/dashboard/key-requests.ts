@@ -77,7 +77,7 @@ export async function changeKey(
 
 function revisionOf(query: URLSearchParams): number {
   const text = query.get('revision') ?? '';
-  if (/^\d{1,15}$/.test(text)) return Number(text);
+  if (/^\d+$/.test(text) && Number.isSafeInteger(Number(text))) return Number(text);
   throw RpcError.of('INPUT_INVALID', 'revision must be the revision of the key, or 0 for a new key');
 }
 

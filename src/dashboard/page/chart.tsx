@@ -1,4 +1,4 @@
-import { useEffect, useRef } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
 
 import uPlot from 'uplot';
 
@@ -85,7 +85,8 @@ export function Plot(props: PlotProps) {
       chart.current?.destroy();
     };
   }, []);
-  useEffect(() => {
+  // A layout effect, so that the legend changes together with the figures around it.
+  useLayoutEffect(() => {
     chart.current?.setData(data);
   }, [data]);
   return <div class="chart" ref={container} role="img" aria-label={label} />;

@@ -66,7 +66,7 @@ export function KeyValue(props: { readonly name: string; readonly mayWrite: bool
 
 function saveLabel(item: KeyView | undefined, hasConflict: boolean): string {
   if (item === undefined) return 'Create';
-  return hasConflict ? `Overwrite revision ${item.revision}` : 'Save';
+  return hasConflict ? 'Overwrite with my text' : 'Save';
 }
 
 function Conflict({ item }: { readonly item: KeyView | undefined }) {

@@ -220,7 +220,7 @@ describe('the dashboard in a browser', () => {
   it('shows a new leader, and which director is missing', async () => {
     const before = (await directors.led())?.leader ?? '';
     page.on('response', (response) => {
-      if (response.status() === 503 && response.url().endsWith('/dashboard/work')) leaderlessPolls += 1;
+      if (response.status() === 503 && /dashboard\/(work|jobs)\b/.test(response.url())) leaderlessPolls += 1;
     });
     await directors.kill(before);
     await text('.events', new RegExp(`(?!${before})d\\d leads group metadata in term`));
@@ -232,6 +232,14 @@ describe('the dashboard in a browser', () => {
   it('has no errors in the console, and contacts no other server', () => {
     expect(browser.complaints.filter((text) => !text.includes('status of 503'))).to.deep.equal([]);
     expect(browser.complaints).to.have.length.at.most(leaderlessPolls);
+  });
+
+  it('stays live without a quorum, and says why the jobs are out of date', async () => {
+    const other = [...directors.running.keys()].find((id) => urls.get(id) !== page.url());
+    await directors.kill(other ?? '');
+    await text('#jobs > .out-of-date', 'Out of date: the directors have no leader');
+    await text('.verdict', 'no leader of group metadata');
+    await text('.source', 'live from');
   });
 
   it('asks for the token if the director requires one', async () => {

@@ -28,7 +28,7 @@ describe("the dashboard's key editor in a browser", () => {
 
   const text = (selector: string, shown: string | RegExp) =>
     page.locator(selector, { hasText: shown }).first().waitFor();
-  const click = (name: string | RegExp, within = '#keys') =>
+  const click = (name: string, within = '#keys') =>
     page.locator(within).getByRole('button', { name, exact: true }).first().click();
   const toggle = (key: string) => page.locator('button.key', { hasText: key }).click();
   const stored = async (key: string) => (await metadata.get(key))?.text();
@@ -67,11 +67,11 @@ describe("the dashboard's key editor in a browser", () => {
     await open('price');
     await page.fill('textarea', 'typed');
     await click('Save');
-    const { revision } = await metadata.put('price', 'newer');
+    await metadata.put('price', 'newer');
     await confirmInVain('Overwrite key', 'nothing was changed');
     await text('.open-key pre', 'newer');
     expect([await stored('price'), await page.inputValue('textarea')]).to.deep.equal(['newer', 'typed']);
-    await click(`Overwrite revision ${revision}`);
+    await click('Overwrite with my text');
     await confirm('Overwrite key');
     expect(await stored('price')).to.equal('typed');
   });

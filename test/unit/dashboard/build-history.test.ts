@@ -42,6 +42,11 @@ describe('the last hour of a cluster', () => {
     expect([workers.w1?.endMs, workers.w2?.endMs, endMs]).to.deep.equal([486_000, 496_000, 496_000]);
   });
 
+  it('includes a node in the last sum although its next step has ended since it was polled', () => {
+    const answers = [worker('w1', [15, 15], 1_000), worker('w2', [15, 15], 14_500, 98_000)];
+    expect(buildHistory(answers, 100_000, 0).classes.data).to.deep.equal([2, 2]);
+  });
+
   it('has no latency for a step without calls', () => {
     const { p99Ms, callsPerS } = buildHistory([worker('w1', [15, 0], 0)], 100_000, 0).workers.w1 ?? {};
     expect({ p99Ms, callsPerS }).to.deep.equal({ p99Ms: [15, null], callsPerS: [2, 0] });
