@@ -21,8 +21,6 @@ describe('the dashboard in a browser', () => {
   let browser: TestBrowser;
   let directors: Directors;
   let page: Page;
-  /** Polls of the key-value store fail during an election, and the browser logs each. */
-  let leaderlessPolls = 0;
 
   before(async function () {
     const started = await TestBrowser.start();
@@ -219,9 +217,6 @@ describe('the dashboard in a browser', () => {
 
   it('shows a new leader, and which director is missing', async () => {
     const before = (await directors.led())?.leader ?? '';
-    page.on('response', (response) => {
-      if (response.status() === 503 && /dashboard\/(work|jobs)\b/.test(response.url())) leaderlessPolls += 1;
-    });
     await directors.kill(before);
     await text('.events', new RegExp(`(?!${before})d\\d leads group metadata in term`));
     await text('.verdict', new RegExp(`director ${before} .*does not answer`));
@@ -230,8 +225,9 @@ describe('the dashboard in a browser', () => {
   });
 
   it('has no errors in the console, and contacts no other server', () => {
-    expect(browser.complaints.filter((text) => !text.includes('status of 503'))).to.deep.equal([]);
-    expect(browser.complaints).to.have.length.at.most(leaderlessPolls);
+    // Polls that need a leader fail during an election, and the browser logs each.
+    const leaderless = /status of 503 .*\/dashboard\/(work|jobs?|children)\b/;
+    expect(browser.complaints.filter((text) => !leaderless.test(text))).to.deep.equal([]);
   });
 
   it('stays live without a quorum, and says why the jobs are out of date', async () => {
