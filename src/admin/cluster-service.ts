@@ -112,6 +112,8 @@ export interface QueueStatus {
   readonly busySlots: number;
   /** The sum of the method's `concurrency` over all active workers. While it has jobs, the slots that those can use. */
   readonly slots: number;
+  /** In `queues`: set if a worker has no limit for the method, and so adds nothing to `slots`. Its uploads still count as busy. */
+  readonly isUnlimited?: boolean;
 }
 
 export interface MetadataStatus {

@@ -125,6 +125,7 @@ export interface QueueView {
   readonly oldestWaitMs: number;
   readonly busySlots: number;
   readonly slots: number;
+  readonly isUnlimited?: boolean;
 }
 
 export interface GroupView {

@@ -282,7 +282,11 @@ const QUEUE_COLUMNS: readonly TableColumn<QueueStatus>[] = [
     align: 'right',
   },
   { title: 'BUSY SLOTS', value: ({ busySlots }) => formatCount(busySlots), align: 'right' },
-  { title: 'SLOTS', value: ({ slots }) => formatCount(slots), align: 'right' },
+  {
+    title: 'SLOTS',
+    value: ({ slots, isUnlimited }) => (isUnlimited ? 'no limit' : formatCount(slots)),
+    align: 'right',
+  },
 ];
 
 const PARTITION_COLUMNS: readonly TableColumn<PartitionsStatus>[] = [

@@ -8,13 +8,13 @@ export function Queues({ queues }: { readonly queues: readonly QueueView[] }) {
   return (
     <Panel id="queues" title="Queues" note="now, for all clients">
       <Table columns={['Method', 'Waiting', 'Oldest wait', 'Busy slots', 'Slots']}>
-        {queues.map(({ method, waiting, oldestWaitMs, busySlots, slots }) => (
+        {queues.map(({ method, waiting, oldestWaitMs, busySlots, slots, isUnlimited }) => (
           <tr key={method}>
             <th scope="row">{method}</th>
             <td>{count(waiting)}</td>
             <td>{waiting === 0 ? '–' : `${(oldestWaitMs / 1_000).toFixed(1)}\u2009s`}</td>
             <td>{count(busySlots)}</td>
-            <td>{count(slots)}</td>
+            <td>{isUnlimited ? 'no limit' : count(slots)}</td>
           </tr>
         ))}
       </Table>

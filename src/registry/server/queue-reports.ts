@@ -75,10 +75,12 @@ export class QueueReports {
         slots.set(name, (slots.get(name) ?? 0) + ownSlots);
       }
     }
+    const unlimited = unlimitedMethods(workers, sums);
     const shown = [...roundRobin(pools, ({ certificate }) => certificate)].slice(0, POOLS_MAX);
     return [...new Set([...sums.keys(), ...shown.map(({ name }) => name)])].sort().map((method) => {
       const sum = sums.get(method) ?? emptySum(method);
-      return gaugesOf(sum, slots.get(method) ?? 0, busyMax.get(method) ?? 0);
+      const gauges = gaugesOf(sum, slots.get(method) ?? 0, busyMax.get(method) ?? 0);
+      return unlimited.has(method) ? { ...gauges, isUnlimited: true } : gauges;
     });
   }
 
@@ -166,12 +168,24 @@ function slotsOf(concurrency: number | undefined, sum: Sum | undefined): number 
   return Math.min(concurrency ?? Number.POSITIVE_INFINITY, sum.jobsPerWorker);
 }
 
+/** The reported methods for which a worker has no limit. It adds no slots, although its uploads count as busy ones. */
+function unlimitedMethods(workers: readonly WorkerRecord[], sums: ReadonlyMap<string, Sum>): Set<string> {
+  const unlimited = new Set<string>();
+  for (const { methods } of workers) {
+    for (const { name, concurrency } of methods) {
+      if (sums.has(name) && slotsOf(concurrency, sums.get(name)) === 0) unlimited.add(name);
+    }
+  }
+  return unlimited;
+}
+
 function gaugesOf({ jobsPerWorker: _, ...sum }: Sum, slots: number, busyMax: number): QueueGauges {
   return { ...sum, busySlots: Math.min(sum.busySlots, busyMax), slots };
 }
 
 interface QueueGauges extends Omit<Sum, 'jobsPerWorker'> {
   readonly slots: number;
+  readonly isUnlimited?: boolean;
 }
 
 interface Report {
