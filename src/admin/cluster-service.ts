@@ -56,6 +56,8 @@ export interface ClusterStatus {
   readonly queues?: readonly QueueStatus[] | undefined;
   /** The same for each worker tag that the filter of a waiting or running call requires. */
   readonly tagQueues?: readonly QueueStatus[] | undefined;
+  /** Whether this director leads and has loaded the jobs. Missing until the cluster has had a job. */
+  readonly servesJobs?: boolean | undefined;
   /** Jobs without a worker, and tight shares of the job quota. Only the leader has it, and only if there are any. */
   readonly jobObstacles?: JobObstacles | undefined;
   /** The latest events, newest first. A caller without the permission `administer` gets only the restarts of workers. */

@@ -10,6 +10,7 @@ import {
   type Timer,
   validAddresses,
 } from '../base/index.js';
+import { type JobQueueStatus, JobService } from '../jobs/protocol/index.js';
 import type { Metadata } from '../metadata/index.js';
 import { decodeNodeActivity, decodeNodeStats, type NodeActivity, NodeService, type NodeStats } from '../node/index.js';
 import {
@@ -203,6 +204,11 @@ export class DirectorClient implements AsyncDisposable {
     return (await asked).flat();
   }
 
+  /** The jobs of each method that the caller may call, as the director at `address` gets them from the leader. @internal */
+  async jobQueues(address: string, options: AskOptions): Promise<readonly JobQueueStatus[]> {
+    return (await this.deps.channels.ask(directorAt(address), JOB_QUEUES, {}, options)) as JobQueueStatus[];
+  }
+
   /** Which members this client reaches in each traffic class. */
   async reach(members: readonly ClusterMember[], timeoutMs: number): Promise<readonly Reach[]> {
     return await reachAll(this.deps.channels, members, timeoutMs);
@@ -332,6 +338,7 @@ const NODE_STATS = methodRef(NodeService, 'stats');
 const NODE_ACTIVITY = methodRef(NodeService, 'activity');
 const METADATA_GROUP = 0;
 const STATUS = methodRef(ClusterService, 'status');
+const JOB_QUEUES = methodRef(JobService, 'queues');
 const MEMBERS = methodRef(ClusterService, 'members');
 const PING = methodRef(NodeService, 'ping');
 /** Idle connections close after 10 s, so about 2,000 are open at this pace. */

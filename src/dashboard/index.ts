@@ -10,6 +10,7 @@ export type {
   JobSummary,
   JobsPage,
   JobValueView,
+  JobWaitView,
   MetadataAccess,
   StoredWork,
 } from './snapshot.js';

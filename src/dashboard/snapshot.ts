@@ -209,6 +209,7 @@ export interface StoredWork {
     readonly method: string;
     readonly paused: boolean;
     readonly counts: Readonly<Record<string, number>>;
+    readonly backlog: readonly (JobWaitView & { readonly jobs: number })[];
     readonly failures: readonly {
       readonly id: string;
       readonly state: string;
@@ -267,6 +268,14 @@ export interface JobSummary extends JobName {
   readonly atMs: number;
   readonly failedAttempts: number;
   readonly fairnessKey: string | undefined;
+  readonly wait: JobWaitView | undefined;
+}
+
+/** Why a job does not start. */
+export interface JobWaitView {
+  readonly text: string;
+  readonly sinceMs: number;
+  readonly untilMs: number | undefined;
 }
 
 export interface JobDetails extends JobSummary {
@@ -274,6 +283,7 @@ export interface JobDetails extends JobSummary {
   readonly submittedAtMs: number;
   readonly user: string | undefined;
   readonly priority: string;
+  readonly filter: string | undefined;
   readonly worker: string | undefined;
   readonly parent: JobName | undefined;
   readonly error: JobErrorView | undefined;

@@ -10,7 +10,7 @@ import { formatAddress, type NodeId, roundRobin, type SocketAddress } from '../b
 import { datagramStatus, type NodeRuntime } from '../node/index.js';
 import type { RaftMember, RaftStatus } from '../raft/index.js';
 import type { WorkerRecord } from '../registry/index.js';
-import { type Implementation, implement, type RpcServer } from '../rpc/index.js';
+import { type CallPeer, type Implementation, implement, type RpcServer } from '../rpc/index.js';
 import { whyRejected } from '../transport/index.js';
 import type { ClusterRuntime } from './cluster-runtime.js';
 import type { NamedGroup } from './groups/director-groups.js';
@@ -34,7 +34,7 @@ export interface ClusterHandlersDependencies {
 export function implementCluster(deps: ClusterHandlersDependencies): Implementation {
   return implement(ClusterService, {
     status: (_request, { peer }) => {
-      const status = statusOf(deps);
+      const status = statusOf(deps, peer);
       // Every node can see restarts in the registry, but not the names and troubles of other clients.
       return peer.may(ADMINISTER) ? status : { ...status, events: status.events?.filter(({ restart }) => restart) };
     },
@@ -42,7 +42,7 @@ export function implementCluster(deps: ClusterHandlersDependencies): Implementat
   });
 }
 
-export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
+export function statusOf(deps: ClusterHandlersDependencies, peer?: CallPeer): ClusterStatus {
   const { runtime, address, version, leaseMs, startedAtMs, watchers } = deps;
   const { identity, clock, endpoint } = runtime;
   const nowMs = clock.nowMs();
@@ -75,6 +75,7 @@ export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
     groups: cluster === undefined ? [] : [...cluster.groups.all].map((entry) => groupStatus(cluster, entry, nowMs)),
     ...(waitingGroups.length === 0 ? {} : { waitingGroups }),
     ...failuresObservedBy(cluster, runtime),
+    ...cluster?.jobs.status(peer),
     ...(queues.length === 0 ? {} : { queues }),
     ...(tagQueues.length === 0 ? {} : { tagQueues }),
     ...(disk === undefined ? {} : { disk }),
@@ -87,11 +88,11 @@ export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
   };
 }
 
-/** Failures of clients, workers and jobs observed by this director. */
+/** Failures of clients and workers observed by this director. */
 function failuresObservedBy(
   cluster: ClusterRuntime | undefined,
   { endpoint: { trust }, clock }: ClusterHandlersDependencies['runtime'],
-): Pick<ClusterStatus, 'missing' | 'events' | 'expiredWorkers' | 'lostWorkers' | 'jobObstacles'> {
+): Pick<ClusterStatus, 'missing' | 'events' | 'expiredWorkers' | 'lostWorkers'> {
   if (cluster === undefined) return {};
   const { reports, certificates, registry, gossip } = cluster;
   const { workers } = registry.snapshot();
@@ -108,9 +109,7 @@ function failuresObservedBy(
     const rejection = peer && whyRejected(peer, trust, clock.wallMs());
     return rejection === undefined ? worker : { ...worker, rejection };
   });
-  const jobObstacles = cluster.jobs.obstacles();
   return {
-    ...(jobObstacles === undefined ? {} : { jobObstacles }),
     ...(missing.length === 0 ? {} : { missing }),
     events: cluster.events.latest(),
     ...(expiredWorkers.length === 0 ? {} : { expiredWorkers }),

@@ -6,6 +6,7 @@ import type { Metric } from '../observability/index.js';
 import {
   type CallContext,
   CallingPeer,
+  type CallPeer,
   callOf,
   type Implementation,
   methodRef,
@@ -80,8 +81,11 @@ export class DirectorJobs {
     }
   }
 
-  obstacles(): JobObstacles | undefined {
-    return this.broker?.obstacles();
+  /** The jobs' part of the director's status. @param peer who asks, unless that is the director's own process */
+  status(peer?: CallPeer): { readonly servesJobs?: boolean; readonly jobObstacles?: JobObstacles } {
+    if (!this.areUsed) return {};
+    const jobObstacles = this.broker?.obstacles(peer);
+    return { servesJobs: this.broker !== undefined, ...(jobObstacles && { jobObstacles }) };
   }
 
   metrics(): readonly Metric[] {
@@ -115,7 +119,7 @@ export class DirectorJobs {
       return await broker.handle(
         request,
         new CallingPeer(peer, access),
-        operation === 'wait' || operation === 'list' || operation === 'children' ? context?.signal : undefined,
+        ABORTABLE.has(operation) ? context?.signal : undefined,
       );
     } catch (thrown) {
       const error = RpcError.from(thrown);
@@ -199,6 +203,7 @@ export function loadJobBroker(): NonNullable<typeof loading> {
 let loading: Promise<{ readonly JobBroker: typeof JobBroker }> | undefined;
 const FORWARD = methodRef(JobService, 'forward');
 const FORWARD_WORK = methodRef(JobService, 'forwardWork');
+const ABORTABLE: ReadonlySet<JobOperation> = new Set(['wait', 'list', 'children', 'queues']);
 const TIMEOUT_MS = 10_000;
 /** As long as a client waits for a leader. */
 const STALL_MS = 20_000;

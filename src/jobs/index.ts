@@ -3,12 +3,15 @@ export { childrenOf, type Job, type JobSnapshot, type JobWaitOptions } from './j
 export type {
   JobAttempt,
   JobAttemptError,
+  JobBacklog,
   JobError,
   JobPriority,
   JobQueueStatus,
   JobSettings,
   JobState,
   JobStatus,
+  JobWaitKind,
+  JobWaitReason,
 } from './jobs.js';
 export {
   type CurrentJob,

@@ -45,6 +45,7 @@ export type {
   JobState,
   JobStatus,
 } from './protocol/status.js';
+export type { JobBacklog, JobWaitKind, JobWaitReason } from './protocol/wait-reason.js';
 
 /**
  * Returns the durable jobs of a client's cluster. A job is an ordinary call that the directors store first, so it outlives its

@@ -1,14 +1,15 @@
-import { formatDuration } from '../../base/index.js';
 import { type FullShare, quotaAdvice, type UnservedJobs } from '../../jobs/protocol/index.js';
 import type { Survey } from '../ask-directors.js';
+import type { ClusterStatus } from '../cluster-service.js';
 import type { Warning } from './problem.js';
 
 /** What an operator has to do for durable jobs. Only the leader reports on them. */
 export function jobProblems({ answering }: Survey): Warning[] {
-  const obstacles = answering.find(({ status }) => status.jobObstacles !== undefined)?.status.jobObstacles;
-  if (obstacles === undefined) return [];
+  const statuses = answering.map(({ status }) => status);
+  const { jobObstacles: obstacles, wallMs = 0 } = statuses.find(({ jobObstacles }) => jobObstacles !== undefined) ?? {};
+  if (obstacles === undefined) return areUnchecked(statuses) ? [UNCHECKED] : [];
   const full = obstacles.fullShares.map((share) => quotaProblem(share, 'has little or no space'));
-  return [...obstacles.unserved.filter(isOverdue).map(unservedProblem), ...full];
+  return [...obstacles.unserved.filter(isOverdue).map((jobs) => unservedProblem(jobs, wallMs)), ...full];
 }
 
 /** The shares of the job quota that still have space, but are mostly used. */
@@ -17,22 +18,32 @@ export function jobWarnings({ answering }: Survey): Warning[] {
   return shares.map((share) => quotaProblem(share, 'is running out'));
 }
 
+/** Whether the cluster has jobs, and no leader has reported on them. A leader without `servesJobs` may have. */
+function areUnchecked(statuses: readonly ClusterStatus[]): boolean {
+  const leads = ({ groups }: ClusterStatus): boolean => groups.some(({ id, role }) => id === 0 && role === 'leader');
+  const hasJobs = statuses.some(({ servesJobs }) => servesJobs !== undefined);
+  return hasJobs && !statuses.some((status) => status.servesJobs ?? leads(status));
+}
+
 /** A pool that scales from zero needs time. But if the service is running without the method, more workers would not help. */
 function isOverdue({ missing, unservedMs }: UnservedJobs): boolean {
   return unservedMs >= (missing === 'method' ? RESTART_MS : SCALE_UP_MS);
 }
 
-function unservedProblem({ method, filter, waiting, missing, unservedMs }: UnservedJobs): Warning {
+function unservedProblem({ method, filter, waiting, missing, unservedMs }: UnservedJobs, wallMs: number): Warning {
   const jobs = waiting === 1 ? '1 job waits' : `${waiting} jobs wait`;
-  const duration = formatDuration(unservedMs);
+  const sinceMs = Math.round(wallMs - unservedMs);
   if (missing === 'tags') {
+    const which = filter === '' ? 'a filter' : `the filter \`${filter}\``;
     return {
-      what: `${jobs} for \`${method}\` with the filter \`${filter}\`, which no worker has matched for ${duration}`,
+      sinceMs,
+      what: `${jobs} for \`${method}\` with ${which}, which no worker matches`,
       todo: 'start a worker with matching --tags, or cancel the jobs if they are obsolete: `flotilla jobs cancel`',
     };
   }
   return {
-    what: `${jobs} for \`${method}\`, which no worker has served for ${duration}`,
+    sinceMs,
+    what: `${jobs} for \`${method}\`, which no worker serves`,
     todo: 'start a worker with it; if it was renamed, add this name to its `earlierNames`; or cancel the jobs if they are obsolete: `flotilla jobs cancel METHOD --all waiting`',
   };
 }
@@ -46,5 +57,9 @@ function quotaProblem(share: FullShare, state: string): Warning {
   };
 }
 
+const UNCHECKED: Warning = {
+  what: 'jobs may be stuck: no leader that has loaded them answers',
+  todo: "jobs start only while there is such a leader; if this lasts, see the directors' logs",
+};
 const RESTART_MS = 15_000;
 const SCALE_UP_MS = 300_000;

@@ -46,6 +46,11 @@ export class DeadlineHeap<T> {
     return this.entries[0];
   }
 
+  /** A copy of all entries, in no particular order. */
+  toArray(): Deadline<T>[] {
+    return this.entries.slice();
+  }
+
   /** Removes and returns the earliest deadline in O(log n). */
   pop(): Deadline<T> | undefined {
     const first = this.entries[0];

@@ -4,6 +4,7 @@ import type { ClusterClient } from '../../client/index.js';
 import {
   childrenOf,
   type Job,
+  type JobBacklog,
   type JobChildrenOptions,
   type JobListOptions,
   type JobMethod,
@@ -22,7 +23,7 @@ import { CommandFailure, EXIT_OK, type Finish, UsageError } from '../failure.js'
 import { durationWithUnit, oneOf, positiveNumber, wholeNumber } from '../input/flags.js';
 import { addConnect, type ConnectFlags } from '../input/shared-options.js';
 import { formatBytes, formatCount, formatTable, type TableColumn } from '../output/format.js';
-import { CHILD_COLUMNS, formatJob, JOB_COLUMNS } from '../output/format-job.js';
+import { CHILD_COLUMNS, formatJob, formatWait, JOB_COLUMNS } from '../output/format-job.js';
 import { print, printError, printJson } from '../output/print.js';
 
 export function addJobs(program: Command, finish: Finish): void {
@@ -178,7 +179,10 @@ async function warnIfUnknown(client: ClusterClient, method: string): Promise<voi
 
 async function listQueues(all: Jobs): Promise<Answer> {
   const queues = await all.queues();
-  return [queues, queues.length === 0 ? 'No method that you may call has jobs.' : formatTable(QUEUE_COLUMNS, queues)];
+  if (queues.length === 0) return [queues, 'No method that you may call has jobs.'];
+  const backlogs = queues.flatMap(({ method, backlog = [] }) => backlog.map((reason) => ({ method, ...reason })));
+  const reasons = backlogs.length === 0 ? '' : `\n\n${formatTable(BACKLOG_COLUMNS, backlogs)}`;
+  return [queues, formatTable(QUEUE_COLUMNS, queues) + reasons];
 }
 
 async function list(method: JobMethod, options: JobListOptions): Promise<Answer> {
@@ -280,4 +284,9 @@ const QUEUE_COLUMNS: readonly TableColumn<JobQueueStatus>[] = [
   ),
   { title: 'SIZE', value: ({ bytes }) => formatBytes(bytes), align: 'right' },
   { title: 'RATE LIMIT', value: ({ paused, ratePerSecond: rate }) => (paused ? 'paused' : String(rate || '-')) },
+];
+const BACKLOG_COLUMNS: readonly TableColumn<JobBacklog & { readonly method: string }>[] = [
+  { title: 'METHOD', value: ({ method }) => method },
+  { title: 'JOBS', value: (backlog) => formatCount(backlog.jobs), align: 'right' },
+  { title: 'WAIT BECAUSE', value: formatWait },
 ];

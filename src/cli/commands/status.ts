@@ -52,16 +52,16 @@ export function addStatus(program: Command, finish: Finish): void {
 
 async function runStatus(flags: StatusFlags): Promise<number> {
   const cluster = await withDirectors(flags, (directors, timeoutMs) =>
-    surveyCluster(directors, timeoutMs, { all: flags.all || flags.json }),
+    surveyCluster(directors, timeoutMs, { all: flags.all || flags.json, withJobs: flags.json }),
   );
-  const { survey, wallMs, members, queried, reports, problems, warnings, partitions = [] } = cluster;
+  const { survey, wallMs, members, queried, reports, problems, warnings, jobBacklogs, partitions = [] } = cluster;
   const nodesLeftOut = members.length - queried.length;
   // The first part of the output is about the first director of --connect that answered.
   const asked = flags.connect.map((named) => survey.answering.find(({ address }) => address === named)).find(Boolean);
   const status = (asked ?? survey.answering[0])?.status;
   if (status === undefined) return EXIT_OK;
   const fallbacks = fallbacksOf(reports);
-  const json = { ...status, problems, warnings, fallbacks, directors: directorsJson(survey) };
+  const json = { ...status, problems, warnings, fallbacks, jobBacklogs, directors: directorsJson(survey) };
   if (flags.json) printJson(partitions.length === 0 ? json : { ...json, partitions });
   else {
     const details = flags.verbose ? [formatDetails(status), ...counters(status)] : [];

@@ -1,5 +1,6 @@
 import { escapeText, formatDuration } from '../../base/index.js';
 import type { JobAttempt, JobSnapshot, JobStatus } from '../../jobs/index.js';
+import { describeWait, type JobWaitReason } from '../../jobs/protocol/index.js';
 import { toJson } from '../../observability/index.js';
 import { formatPairs, formatTime, orDash, type TableColumn } from './format.js';
 
@@ -11,6 +12,7 @@ export function formatJob(status: JobSnapshot, input: unknown): string {
     user,
     fairnessKey,
     priority,
+    filter,
     parent,
     error,
     progress,
@@ -27,6 +29,7 @@ export function formatJob(status: JobSnapshot, input: unknown): string {
     user,
     'fairness key': fairnessKey,
     priority,
+    filter,
     parent: parent && `${parent.method} ${parent.id}`,
     // Even a string is shown as JSON: the difference between "7" and 7 may be why the job has failed.
     input: input === undefined ? undefined : toJson(input),
@@ -47,12 +50,18 @@ export const JOB_COLUMNS: readonly TableColumn<JobStatus>[] = [
   { title: 'FAILURES', value: ({ failedAttempts }) => String(failedAttempts), align: 'right' },
   { title: 'WORKER', value: ({ worker }) => worker ?? '-' },
   { title: 'LAST ERROR', value: ({ error }) => orDash(error, formatError) },
+  { title: 'WAITS BECAUSE', value: ({ waitReason }) => orDash(waitReason, formatWait) },
 ];
 
 export const CHILD_COLUMNS: readonly TableColumn<JobStatus>[] = [
   { title: 'METHOD', value: ({ method }) => method },
   ...JOB_COLUMNS,
 ];
+
+export function formatWait(reason: JobWaitReason): string {
+  const until = reason.untilMs === undefined ? '' : `, until ${formatTime(reason.untilMs)}`;
+  return `${describeWait(reason)}, waiting since ${formatTime(reason.sinceMs)}${until}`;
+}
 
 function formatAttempt({ startedAtMs, endedAtMs, worker, outcome, error }: JobAttempt): string {
   // After a change of leader, the two times come from different clocks.

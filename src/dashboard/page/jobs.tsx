@@ -1,9 +1,10 @@
 import { useState } from 'preact/hooks';
 import type { JobName, StoredWork } from '../snapshot.js';
-import { count, dateTime } from './format.js';
+import { count, dateTime, plural } from './format.js';
 import { JobLink } from './job-link.js';
 import { JobList, type JobSelection } from './job-list.js';
 import { JOB_STATES } from './job-table.js';
+import { WaitRow, waitText } from './job-wait.js';
 import { type ActionProps, OpenJob } from './open-job.js';
 import { Mark, Panel, type Staleness, Table } from './panel.js';
 
@@ -70,7 +71,7 @@ function MethodRows(props: {
   readonly onAction: ActionProps['onAction'];
 }) {
   const { queue, onSelect, onOpen, onAction } = props;
-  const { method, paused, counts, failures } = queue;
+  const { method, paused, counts, backlog, failures } = queue;
   const verb = paused ? 'Resume' : 'Pause';
   return (
     <>
@@ -108,6 +109,11 @@ function MethodRows(props: {
           </td>
         ))}
       </tr>
+      {backlog.map((wait) => (
+        <WaitRow key={wait.text} columns={1 + JOB_STATES.length}>
+          {plural(wait.jobs, 'job')}: {waitText(wait)}
+        </WaitRow>
+      ))}
       {failures.map(({ id, state, atMs, error }) => (
         <tr key={id}>
           <td colSpan={1 + JOB_STATES.length} class="tags all bad">

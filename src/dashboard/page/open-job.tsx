@@ -4,6 +4,7 @@ import type { JobAction, JobDetails, JobErrorView, JobValueView } from '../snaps
 import { count, dateTime } from './format.js';
 import { JobChildren } from './job-children.js';
 import { JobLink, type JobProps } from './job-link.js';
+import { waitText } from './job-wait.js';
 import { Subpanel } from './panel.js';
 import { useAnswer } from './use-answer.js';
 
@@ -62,12 +63,14 @@ function Fields({ job, onOpen }: { readonly job: JobDetails } & Pick<JobProps, '
       <Field name="State">
         {job.state}, {dateTime(job.atMs)}
       </Field>
+      <Field name="Waits because">{job.wait && waitText(job.wait)}</Field>
       <Field name="Submitted">
         {dateTime(job.submittedAtMs)} by {job.submitter}
       </Field>
       <Field name="User">{job.user}</Field>
       <Field name="Fairness key">{job.fairnessKey}</Field>
       <Field name="Priority">{job.priority}</Field>
+      <Field name="Filter">{job.filter}</Field>
       <Field name="Worker">{job.worker}</Field>
       {parent && (
         <Field name="Parent">

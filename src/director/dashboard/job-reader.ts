@@ -8,15 +8,18 @@ import type {
   JobsPage,
   JobsQuery,
   JobValueView,
+  JobWaitView,
   StoredWork,
 } from '../../dashboard/index.js';
 import {
+  describeWait,
   fromBytes,
   type JobAttempt,
   type JobOperation,
   type JobQueueStatus,
   type JobStatus,
   type JobUpdate,
+  type JobWaitReason,
   REJECTED_INPUT_MESSAGE,
 } from '../../jobs/protocol/index.js';
 import { toJson } from '../../observability/index.js';
@@ -37,7 +40,11 @@ export class LeaderJobReader implements JobReader {
 
   async queues(): Promise<StoredWork['jobs']> {
     const queues = await this.request<JobQueueStatus[]>('queues', {});
-    return queues.map((queue) => ({ ...queue, failures: queue.failures.map(withoutRejectedInput) }));
+    return queues.map((queue) => ({
+      ...queue,
+      failures: queue.failures.map(withoutRejectedInput),
+      backlog: (queue.backlog ?? []).map((reason) => ({ ...waitView(reason), jobs: reason.jobs })),
+    }));
   }
 
   list(query: JobsQuery): Promise<JobsPage> {
@@ -77,13 +84,14 @@ export class LeaderJobReader implements JobReader {
       if (withInput === undefined) return { omitted: 'only the submitter and administrators may read it' };
       return input && valueView(input);
     };
-    const { submitter, submittedAtMs, user, priority, worker, parent, error } = status;
+    const { submitter, submittedAtMs, user, priority, filter, worker, parent, error } = status;
     return {
       ...summaryOf(status),
       submitter,
       submittedAtMs,
       user,
       priority,
+      filter,
       worker,
       parent,
       error: error && viewOf(error),
@@ -107,8 +115,13 @@ export class LeaderJobReader implements JobReader {
 
 type ErrorOfJob = NonNullable<JobAttempt['error']> & Pick<NonNullable<JobStatus['error']>, 'details' | 'child'>;
 
-function summaryOf({ method, id, sequence, state, atMs, failedAttempts, fairnessKey }: JobStatus): JobSummary {
-  return { method, id, sequence, state, atMs, failedAttempts, fairnessKey };
+function summaryOf(status: JobStatus): JobSummary {
+  const { method, id, sequence, state, atMs, failedAttempts, fairnessKey, waitReason } = status;
+  return { method, id, sequence, state, atMs, failedAttempts, fairnessKey, wait: waitReason && waitView(waitReason) };
+}
+
+function waitView(reason: JobWaitReason): JobWaitView {
+  return { text: describeWait(reason), sinceMs: reason.sinceMs, untilMs: reason.untilMs };
 }
 
 function hasRejectedInput({ error }: JobStatus | JobAttempt): boolean {

@@ -2,7 +2,7 @@ import { RpcError, type Timer } from '../../base/index.js';
 import { type Metric, single } from '../../observability/index.js';
 import type { CallPeer, Headers } from '../../rpc/index.js';
 import { areNewIn, type JobRequest, type SubmitReply, toSubmitter } from '../protocol/messages.js';
-import type { JobObstacles } from '../protocol/obstacles.js';
+import type { JobObstacles, UnservedJobs } from '../protocol/obstacles.js';
 import { ADMINISTER } from '../protocol/permissions.js';
 import { hasEnded, JOB_STATES, type JobState } from '../protocol/status.js';
 import { Changes } from './changes.js';
@@ -12,6 +12,7 @@ import { Dispatcher } from './dispatcher.js';
 import { Duplicates } from './duplicates.js';
 import { Expiry } from './expiry.js';
 import { Families } from './families.js';
+import { maySeeFilter } from './job-access.js';
 import { JobGuard } from './job-guard.js';
 import type { JobQueue } from './job-queue.js';
 import { JobQuota } from './job-quota.js';
@@ -61,16 +62,16 @@ export class JobBroker {
     this.links = new WorkerLinks(deps);
     this.placement = new Placement(deps, this.links);
     this.claims = new Claims(deps, this.table, this.links, this.placement);
-    const { table, quota, claims } = this;
+    const { table, quota, claims, placement, unserved } = this;
     const unsent = new UnsentClaims(clock, table.journal, claims, this.ended, () => this.dispatch());
     claims.onSendable = (link) => unsent.watch(link);
     this.families = new Families(clock, table, claims, this.links);
-    this.dispatcher = new Dispatcher(clock, table, quota, this.placement, claims);
+    this.dispatcher = new Dispatcher(clock, table, quota, placement, claims);
     this.workers = new WorkerRequests(deps, table, quota, this.links, claims);
     const guard = new JobGuard(table);
     this.submissions = new Submissions(deps, table, quota, this.families, new Duplicates(deps, table, claims, guard));
     this.changes = new Changes(deps, table, quota, claims, this.families, guard);
-    this.queries = new Queries(table, claims, clock, guard);
+    this.queries = new Queries(table, clock, guard, { quota, claims, placement, unserved });
     this.expiry = new Expiry(deps, table, guard, quota);
   }
 
@@ -85,6 +86,7 @@ export class JobBroker {
     await table.journal.takeOver();
     await broker.claims.load();
     if (table.journal.outOfSpace === undefined) await broker.families.completeCancellations();
+    await broker.unserved.recall(table);
     ended.throwIfAborted();
     // The previous leader may have renewed any claim just before it ended, so all leases start again.
     for (const link of links.byName.values()) link.heardMs = deps.clock.nowMs();
@@ -127,9 +129,14 @@ export class JobBroker {
     return reply;
   }
 
-  /** `undefined` if there are none. */
-  obstacles(): JobObstacles | undefined {
-    const unserved = this.unserved.list().slice(0, OBSTACLES_MAX);
+  /** `undefined` if there are none. @param peer who asks, unless that is the director's own process */
+  obstacles(peer?: CallPeer): JobObstacles | undefined {
+    const isShown = ({ method, filter }: UnservedJobs): boolean =>
+      peer === undefined || maySeeFilter(this.table.queues.get(method)?.waitingCounts, filter, peer);
+    const unserved = this.unserved
+      .list()
+      .slice(0, OBSTACLES_MAX)
+      .map((jobs) => (isShown(jobs) ? jobs : { ...jobs, filter: '' }));
     const fullShares = this.quotaWatch.list('full');
     const fillingShares = this.quotaWatch.list('filling');
     if (unserved.length + fullShares.length + fillingShares.length === 0) return undefined;
@@ -173,7 +180,7 @@ export class JobBroker {
       const request = { askedWith: headers, ...input };
       return this.changes.apply(request, peer).then(() => queries.brief(request, peer));
     }
-    if (operation !== 'configure') return queries.queues(peer, headers);
+    if (operation !== 'configure') return queries.queues(peer, headers, signal);
     this.quota.checkWrite();
     const queue = submissions.queueOf(input.method, peer);
     this.table.configure(queue, input.settings, peer.may(ADMINISTER) ? undefined : toSubmitter(peer));

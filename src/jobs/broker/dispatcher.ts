@@ -12,6 +12,7 @@ import type { Claim, WorkerLink } from './worker-link.js';
 /**
  * Starts due jobs in their order. A job that cannot use any of the free workers, such as a retry on the worker where it has
  * failed, is set aside. It then has the first choice among the jobs of its priority, and blocks none of them.
+ * `wait-reasons.ts` explains its decisions, so a new condition needs a reason there.
  */
 export class Dispatcher {
   private readonly clock: Clock;
@@ -46,7 +47,7 @@ export class Dispatcher {
     // When a job finds no worker, later ones with the same needs do not either.
     const unmet = new Set<SetAsideJob['needs']>();
     for (const [entry, job] of round.queue.setAside) {
-      if (job.priority !== priority || unmet.has(job.needs)) continue;
+      if (job.lane.priority !== priority || unmet.has(job.needs)) continue;
       if (!mayContinue(round)) return;
       const link = this.placement.pickFor(entry, job.record, round.nowMs - job.sinceMs);
       if (link === undefined) unmet.add(job.needs);
@@ -86,9 +87,9 @@ export class Dispatcher {
     const needs = needsOf(entry, record);
     const chosen = needs === undefined ? link : this.placement.pickFor(entry, record, 0);
     if (chosen !== undefined) this.start(round, entry, record, chosen);
-    else if (record.trial !== undefined || queue.setAside.size < SET_ASIDE_MAX) {
+    else if (record.trial !== undefined || queue.maySetAside) {
       round.skipped += 1;
-      void this.putAside(entry, { record, needs, priority: lane.priority, sinceMs: nowMs });
+      void this.putAside(entry, { record, needs, lane, sinceMs: nowMs });
     } else round.blocked.push(lane);
   }
 
@@ -150,5 +151,3 @@ const PRIORITIES = [0, 1, 2];
 const STOPPING_MS = 500;
 /** Per dispatch, so that a restored backlog does not block the event loop. */
 const SKIPPED_MAX = 500;
-/** A worker that this many jobs avoid is left idle, so that it does not fail the whole backlog once. */
-const SET_ASIDE_MAX = 100;

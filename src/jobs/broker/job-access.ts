@@ -16,6 +16,7 @@ import {
 import { type AskedWith, idConflict, type JobRef, type StampedRef, toSubmitter } from '../protocol/messages.js';
 import { ADMINISTER, PERSONAL_JOB, UNLISTED_PERMISSIONS } from '../protocol/permissions.js';
 import { type JobAttempt, type JobError, type JobState, type JobStatus, withoutInput } from '../protocol/status.js';
+import type { JobCounts } from './job-counts.js';
 import { type JobRecord, nameOf, submitterOf } from './record.js';
 
 type ProtectedJob = Pick<JobRecord, 'submitter' | 'permissions' | 'reads'>;
@@ -23,6 +24,11 @@ type ProtectedJob = Pick<JobRecord, 'submitter' | 'permissions' | 'reads'>;
 /** Whether the peer has submitted the job, or is an administrator. */
 export function mayInvestigate(record: ProtectedJob, peer: CallPeer): boolean {
   return submitterOf(record) === nameOf(peer) || peer.may(ADMINISTER);
+}
+
+/** A filter may name a tenant or its machines. So a backlog shows it only to those who see it in one of its jobs. */
+export function maySeeFilter(waiting: JobCounts | undefined, filter: string, peer: CallPeer): boolean {
+  return waiting?.has(filter, nameOf(peer)) === true || peer.may(ADMINISTER);
 }
 
 /** All workers count as one, because any of them may run the next call or attempt of the handler that has submitted the job. */
@@ -100,7 +106,7 @@ export function restartedBy(peer: CallPeer, record: JobRecord, atMs: number, isB
 /** The status for a request that names the job, and whose peer may read it. */
 export function statusFor(peer: CallPeer, job: IndexedJob, record: JobRecord): JobStatus {
   const error = errorFor(peer, record, undefined);
-  return statusOf(job, record, error === undefined || mayInvestigate(record, peer) ? error : withoutInput(error));
+  return statusOf(peer, job, record, error === undefined || mayInvestigate(record, peer) ? error : withoutInput(error));
 }
 
 /**
@@ -117,7 +123,7 @@ export function summaryFor(
   quotesInput: boolean,
 ): JobStatus {
   const error = errorFor(peer, record, missing);
-  return statusOf(job, record, error && { ...(quotesInput ? error : withoutInput(error)), details: undefined });
+  return statusOf(peer, job, record, error && { ...(quotesInput ? error : withoutInput(error)), details: undefined });
 }
 
 export function attemptsFor(peer: CallPeer, record: JobRecord): JobAttempt[] | undefined {
@@ -206,9 +212,14 @@ function asInternal(error: JobError): JobError {
   return isPublicReason(error.reason) ? { ...error, isInternal: true } : error;
 }
 
-function statusOf({ method, id, state }: IndexedJob, record: JobRecord, error: JobError | undefined): JobStatus {
+function statusOf(
+  peer: CallPeer,
+  { method, id, state }: IndexedJob,
+  record: JobRecord,
+  error: JobError | undefined,
+): JobStatus {
   const { sequence, submittedAtMs, atMs, policy, parent } = record;
-  const status: JobStatus = {
+  let status: JobStatus = {
     method,
     id,
     sequence,
@@ -223,5 +234,6 @@ function statusOf({ method, id, state }: IndexedJob, record: JobRecord, error: J
     worker: state === 'running' ? record.claim?.worker : undefined,
     error,
   };
+  if (policy.filter && mayInvestigate(record, peer)) status = { ...status, filter: policy.filter };
   return parent === undefined ? status : { ...status, parent: { method: parent.method, id: parent.id } };
 }

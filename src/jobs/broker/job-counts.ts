@@ -16,6 +16,10 @@ export class JobCounts {
     if (bySubmitter.size === 0) this.byFilter.delete(filter);
   }
 
+  has(filter: string, submitter: string): boolean {
+    return (this.byFilter.get(filter)?.of(submitter) ?? 0) > 0;
+  }
+
   entries(): Iterable<[filter: string, bySubmitter: Tally]> {
     return this.byFilter.entries();
   }

@@ -3,7 +3,7 @@ import { hasEnded, JOB_PRIORITIES, type JobSettings, type JobState } from '../pr
 import type { ChildLinks, ParentLinks } from './family-links.js';
 import { UsualPermissions } from './job-access.js';
 import { JobCounts } from './job-counts.js';
-import { type Position, ReadyJobs } from './ready-jobs.js';
+import { type Lane, type Position, ReadyJobs } from './ready-jobs.js';
 import { depthOf, type JobRecord, ownerOf } from './record.js';
 import { Retention } from './retention.js';
 
@@ -64,6 +64,23 @@ export class JobQueue {
     return Math.min(this.delayed.nextMs(), this.retention.nextMs + EXPIRY_BATCH_MS);
   }
 
+  /** A worker that many jobs avoid is left idle, so that it does not fail the whole backlog once. */
+  get maySetAside(): boolean {
+    return this.setAside.size < SET_ASIDE_MAX;
+  }
+
+  /** The jobs that are now waiting or delayed. The queue may change while a caller visits them. */
+  *backlog(): Generator<JobEntry> {
+    for (const times of [this.waiting.toArray(), this.delayed.toArray()]) {
+      for (const { value } of times) yield value;
+    }
+  }
+
+  /** The lane of a waiting job, even if the job is set aside. */
+  laneOf(entry: JobEntry): Lane<JobEntry> {
+    return (entry.position?.bucket ?? (this.setAside.get(entry) as SetAsideJob)).lane;
+  }
+
   configure(changes: Partial<JobSettings>): void {
     const settings = { ...this.settings, ...changes };
     const { ratePerSecond } = settings;
@@ -84,6 +101,7 @@ export class JobQueue {
     if (hasEnded(state)) this.retention.add(entry, atMs);
     else entry.time = this.heapOf(state)?.add(atMs, entry);
     this.count(entry, record, 1);
+    if (state === 'delayed') entry.attemptEndedAtMs = record.attempts.at(-1)?.endedAtMs;
     if (state === 'waiting') {
       const ordering = {
         filter,
@@ -177,6 +195,8 @@ export class JobEntry {
   time: Deadline<JobEntry> | undefined = undefined;
   position: Position<JobEntry> | undefined = undefined;
   isRetrying = false;
+  /** When the attempt before its latest delay ended. */
+  attemptEndedAtMs: number | undefined = undefined;
   /** How many times in a row workers have declined it. */
   declines = 0;
   /** The links of the workers that have rejected its input. */
@@ -204,7 +224,7 @@ export interface SetAsideJob {
   readonly record: JobRecord;
   /** See `needsOf`. */
   needs: string | undefined;
-  readonly priority: number;
+  readonly lane: Lane<JobEntry>;
   readonly sinceMs: number;
 }
 
@@ -222,3 +242,4 @@ export const DEFAULT_SETTINGS: JobSettings = {
 /** Expired jobs are deleted this much later, so that they share a write. */
 const EXPIRY_BATCH_MS = 100;
 const FAILURES_MAX = 5;
+const SET_ASIDE_MAX = 100;

@@ -67,7 +67,8 @@ export class JobTable {
     const links = new Map<JobEntry, StoredParent>();
     await this.journal.scan(RECORD_PREFIX, ({ key, value, modRevision }) => {
       const record = decodeRecord(value);
-      const entry = this.index(refOf(key, RECORD_PREFIX), record, value);
+      const isDue = record.state === 'delayed' && record.atMs <= this.clock.wallMs();
+      const entry = this.index(refOf(key, RECORD_PREFIX), isDue ? { ...record, state: 'waiting' } : record, value);
       // Suppose that a job waits during a backup, runs, and is restored on a director whose clock is behind. Only its
       // revision shows that it is old. A delayed job is defined by the wall clock, so nothing else can tell if it was due.
       const wasDue = record.state !== 'delayed' || record.claim !== undefined || record.atMs < restoredAtMs;

@@ -97,6 +97,11 @@ export class Journal {
     return this.current?.values.has(key) ? this.current.values.get(key) : this.stored(key)?.value;
   }
 
+  /** The revision at which a stored key was created; 0 if there is none. */
+  createRevisionOf(key: string): number {
+    return this.stored(key)?.createRevision ?? 0;
+  }
+
   /** Notes a write, and optionally others of the same job that are committed atomically with it. */
   set(write: Write, ...companions: readonly Write[]): void {
     const [key] = write;

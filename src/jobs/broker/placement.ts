@@ -9,7 +9,7 @@ import { checkInput, REJECTIONS_MAX, untriedWorker } from './rejections.js';
 import { isLastTrial, isSuspect, trialOf } from './suspects.js';
 import type { Claim, WorkerLink } from './worker-link.js';
 import type { WorkerLinks } from './worker-links.js';
-import { type JobKind, WorkerPool } from './worker-pool.js';
+import { type JobKind, type PoolObstacle, WorkerPool } from './worker-pool.js';
 
 /** Chooses the worker for a job: round-robin among those with a free slot, unless the job's earlier attempts rule some out. */
 export class Placement {
@@ -27,6 +27,11 @@ export class Placement {
   /** The worker for the next job of a kind, if {@link needsOf} returns nothing for that job. */
   pick(queue: JobQueue, kind: JobKind): WorkerLink | undefined {
     return this.poolOf(queue, kind).findFree();
+  }
+
+  /** Why {@link pick} finds no worker; `undefined` if it does. */
+  obstacleFor(queue: JobQueue, kind: JobKind): PoolObstacle | undefined {
+    return this.registered(queue).length === 0 ? 'noWorker' : this.poolOf(queue, kind).obstacle();
   }
 
   /** The worker for any other job. @param waitedMs how long the job has been waiting for a suitable one */

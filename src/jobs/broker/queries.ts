@@ -1,4 +1,4 @@
-import { type Clock, KeyedSemaphore, pause, RpcError, waitAtMost } from '../../base/index.js';
+import { type Clock, KeyedSemaphore, pause, RpcError, WorkSlices, waitAtMost } from '../../base/index.js';
 import type { CallPeer } from '../../rpc/index.js';
 import {
   type AskedWith,
@@ -23,6 +23,7 @@ import {
   demandForJob,
   isForOtherUser,
   mayInvestigate,
+  maySeeFilter,
   statusFor,
   summaryFor,
 } from './job-access.js';
@@ -30,6 +31,7 @@ import type { JobGuard } from './job-guard.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobTable } from './job-table.js';
 import { type JobRecord, nameOf, submitterOf } from './record.js';
+import { WaitReasons, type WaitSources } from './wait-reasons.js';
 
 /** Answers the requests that change nothing. What it returns may not be committed yet. */
 export class Queries {
@@ -37,31 +39,33 @@ export class Queries {
   private readonly claims: Claims;
   private readonly clock: Clock;
   private readonly guard: JobGuard;
+  private readonly sources: WaitSources;
   private readonly scans = new KeyedSemaphore();
 
-  constructor(table: JobTable, claims: Claims, clock: Clock, guard: JobGuard) {
+  constructor(table: JobTable, clock: Clock, guard: JobGuard, sources: WaitSources) {
     this.table = table;
-    this.claims = claims;
+    this.claims = sources.claims;
+    this.sources = sources;
     this.clock = clock;
     this.guard = guard;
   }
 
   /** Everything that the peer may know about a job. @throws RpcError `FORBIDDEN` */
   get(request: GetRequest, peer: CallPeer): JobUpdate {
-    const update = this.update(request, peer, 0);
-    demandForJob(peer, update.lacks);
+    const found = this.update(request, peer, 0);
+    demandForJob(peer, found.lacks);
     const entry = this.table.findStamped(request);
-    if (entry === undefined) return update;
+    if (entry === undefined || found.status === undefined) return found;
     const record = this.claims.recordOf(entry);
-    const attempts = attemptsFor(peer, record);
-    if (request.withInput !== true) return { ...update, attempts };
+    const status = withWaitReason(found.status, entry, new WaitReasons(this.sources));
+    const update = { ...found, status, attempts: attemptsFor(peer, record) };
+    if (request.withInput !== true) return update;
     if (!mayInvestigate(record, peer)) {
       const message = `only ${submitterOf(record)} and administrators may read the input of this job`;
       throw RpcError.of('FORBIDDEN', message, { details: { right: ADMINISTER } });
     }
     return {
       ...update,
-      attempts,
       input: entry.state === 'succeeded' ? undefined : this.table.messageOf(entry, record),
     };
   }
@@ -130,12 +134,20 @@ export class Queries {
     return this.page({ jobs: parent.asParent?.children, matches, limit, askedWith }, peer, signal);
   }
 
-  /** Each certificate has one scan at a time. */
   private page(scan: Scan, peer: CallPeer, signal: AbortSignal | undefined): Promise<JobStatus[]> {
+    return this.inTurn(peer, signal, () => this.scan(scan, peer));
+  }
+
+  /** Each certificate has one scan at a time. */
+  private inTurn<Result>(
+    peer: CallPeer,
+    signal: AbortSignal | undefined,
+    scan: () => Promise<Result>,
+  ): Promise<Result> {
     return this.scans.run(peer.fingerprint, async () => {
       await pause(this.clock, 0);
       signal?.throwIfAborted();
-      return await this.scan(scan, peer);
+      return await scan();
     });
   }
 
@@ -155,22 +167,33 @@ export class Queries {
       last = found[limit - 1] ?? last;
       await pause(this.clock, 0);
     }
-    return first(found.filter((entry) => this.table.find(entry) === entry && matches(entry))).map((entry) =>
-      this.summary(entry, peer, askedWith, true),
-    );
+    const reasons = new WaitReasons(this.sources);
+    const slices = new WorkSlices(this.clock);
+    const page: JobStatus[] = [];
+    for (const entry of found.sort(compare)) {
+      if (page.length === limit) break;
+      if (slices.isOver) await slices.next();
+      if (this.table.find(entry) !== entry || !matches(entry)) continue;
+      page.push(withWaitReason(this.summary(entry, peer, askedWith, true), entry, reasons));
+    }
+    return page;
   }
 
-  queues(peer: CallPeer, askedWith: AskedWith): JobQueueStatus[] {
-    return [...this.table.queues.values()]
-      .filter(({ method }) => peer.may(`call:${method}`))
-      .sort((a, b) => (a.method < b.method ? -1 : 1))
-      .map(({ method, settings, counts, bytes, failures }) => ({
-        method,
-        ...settings,
-        counts: { ...counts },
-        bytes,
-        failures: failures.map((entry) => this.summary(entry, peer, askedWith)),
-      }));
+  queues(peer: CallPeer, askedWith: AskedWith, signal?: AbortSignal): Promise<JobQueueStatus[]> {
+    return this.inTurn(peer, signal, async () => {
+      const queues = [...this.table.queues.values()].filter(({ method }) => peer.may(`call:${method}`));
+      const reasons = new WaitReasons(this.sources);
+      const slices = new WorkSlices(this.clock);
+      const statuses: JobQueueStatus[] = [];
+      for (const queue of queues.sort((a, b) => (a.method < b.method ? -1 : 1))) {
+        const { method, settings, counts, bytes, waitingCounts } = queue;
+        const failures = queue.failures.map((entry) => this.summary(entry, peer, askedWith));
+        const status = { method, ...settings, counts: { ...counts }, bytes, failures };
+        const backlog = await reasons.ofBacklog(queue, (filter) => maySeeFilter(waitingCounts, filter, peer), slices);
+        statuses.push({ ...status, backlog });
+      }
+      return statuses;
+    });
   }
 
   private update(ref: StampedRef, peer: CallPeer, at: number, isBrief = false): JobUpdate {
@@ -226,10 +249,18 @@ interface Scan {
   readonly askedWith: AskedWith | undefined;
 }
 
-/** By default, a gateway's user is also the fairness key. */
+/** The reason names the filter only if the status does. */
+function withWaitReason(status: JobStatus, entry: JobEntry, reasons: WaitReasons): JobStatus {
+  const found = reasons.of(entry);
+  if (found === undefined) return status;
+  const { filter: _, ...withoutFilter } = found;
+  return { ...status, waitReason: status.filter === undefined ? withoutFilter : found };
+}
+
+/** By default, a gateway's user is also the fairness key. A filter may name the user too. */
 function withoutUser(status: JobStatus): JobStatus {
-  const { user, fairnessKey } = status;
-  return { ...status, user: undefined, fairnessKey: fairnessKey === user ? undefined : fairnessKey };
+  const { user, fairnessKey, filter: _, ...rest } = status;
+  return { ...rest, user: undefined, fairnessKey: fairnessKey === user ? undefined : fairnessKey };
 }
 
 /** The order of lists. */

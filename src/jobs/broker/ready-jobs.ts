@@ -57,14 +57,14 @@ export class ReadyJobs<Job> {
     for (let bucket = lane.ring.shift(); bucket !== undefined; bucket = lane.ring.shift()) {
       const first = bucket.jobs.peek();
       if (first === undefined) continue;
-      if (bucket.heldFor !== undefined && this.held.has(bucket.heldFor)) {
-        this.held.get(bucket.heldFor)?.add(bucket);
+      const obstacle = this.obstacleOf(bucket);
+      if (obstacle === 'quota') {
+        this.held.get(bucket.heldFor as string)?.add(bucket);
         continue;
       }
       bucket.heldFor = undefined;
-      const use = bucket.key === undefined ? undefined : this.keys.get(bucket.key);
-      if (use !== undefined && this.isAtLimit(bucket, use)) {
-        use.parked.add(bucket);
+      if (obstacle === 'keyLimit') {
+        this.keys.get(bucket.key as string)?.parked.add(bucket);
         continue;
       }
       lane.ring.push(bucket);
@@ -72,6 +72,18 @@ export class ReadyJobs<Job> {
       return first.value;
     }
     return undefined;
+  }
+
+  /** Why {@link next} skips the jobs of a bucket; `undefined` if it does not. */
+  obstacleOf(bucket: Bucket<Job>): 'quota' | 'keyLimit' | undefined {
+    if (bucket.heldFor !== undefined && this.held.has(bucket.heldFor)) return 'quota';
+    const use = bucket.key === undefined ? undefined : this.keys.get(bucket.key);
+    return use !== undefined && this.isAtLimit(bucket, use) ? 'keyLimit' : undefined;
+  }
+
+  /** How many jobs with the bucket's key may run concurrently. */
+  limitOf({ isSerial }: Bucket<Job>): number {
+    return isSerial ? 1 : this.perKeyMax;
   }
 
   /** Counts a job that begins (1) or ends (-1) to use its key. */
@@ -112,10 +124,10 @@ export class ReadyJobs<Job> {
     this.perKeyMax = perKeyMax;
   }
 
-  private isAtLimit({ lane, isSerial }: Bucket<Job>, { running, retrying, lent }: KeyUse<Job>): boolean {
-    const limit = isSerial ? 1 : this.perKeyMax;
+  private isAtLimit(bucket: Bucket<Job>, { running, retrying, lent }: KeyUse<Job>): boolean {
+    const limit = this.limitOf(bucket);
     // A child inherits its parent's key, so it could never start while the waiting parent counted.
-    const active = running - (lent?.availableAt(lane.depth) ?? 0);
+    const active = running - (lent?.availableAt(bucket.lane.depth) ?? 0);
     // With a limit of 1, later jobs also wait for one that is between two attempts.
     return active + (limit === 1 ? retrying : 0) >= limit;
   }

@@ -1,8 +1,12 @@
+import { WorkSlices } from '../../base/index.js';
 import { parseWorkerFilter } from '../../client/index.js';
 import type { WorkerRecord } from '../../registry/index.js';
 import type { UnservedJobs } from '../protocol/obstacles.js';
 import type { BrokerDependencies } from './dependencies.js';
-import type { JobQueue } from './job-queue.js';
+import type { JobEntry, JobQueue } from './job-queue.js';
+import type { JobTable } from './job-table.js';
+import { recordKey } from './record.js';
+import { runsJobs } from './worker-pool.js';
 
 /**
  * Measures how long due jobs have been without any worker for their method and filter. Their age would not do: a backlog can be
@@ -11,11 +15,36 @@ import type { JobQueue } from './job-queue.js';
 export class UnservedWatch {
   private readonly deps: BrokerDependencies;
   /** By method and filter. */
-  private groups = new Map<string, WaitingGroup>();
+  private groups = new Map<string, Map<string, WaitingGroup>>();
   private revision = -1;
 
   constructor(deps: BrokerDependencies) {
     this.deps = deps;
+  }
+
+  /**
+   * Finds out since when the loaded jobs have been without a worker: since the oldest became due, or since the last worker
+   * left, which this director has also seen as a follower.
+   */
+  async recall({ queues, journal }: JobTable): Promise<void> {
+    const { registry, clock } = this.deps;
+    const slices = new WorkSlices(clock);
+    this.update(queues.values());
+    for (const queue of queues.values()) {
+      const groups = this.groups.get(queue.method);
+      const oldest = new Map<WaitingGroup, JobEntry>();
+      for (const job of queue.backlog()) {
+        if (slices.isOver) await slices.next();
+        const group = job.state === 'waiting' ? groups?.get(queue.laneOf(job).filter) : undefined;
+        if (group?.missing !== undefined && dueMs(job) <= dueMs(oldest.get(group) ?? job)) oldest.set(group, job);
+      }
+      for (const [group, job] of oldest) {
+        if (slices.isOver) await slices.next();
+        const couldRun = runsJobs(queue.method, group.filter);
+        const leftMs = registry.lastLeftMs(couldRun, journal.createRevisionOf(recordKey(job)));
+        group.sinceMs = Math.min(group.sinceMs, Math.max(dueMs(job), Math.floor(leftMs)));
+      }
+    }
   }
 
   /** Must be called regularly while jobs are due. */
@@ -27,24 +56,32 @@ export class UnservedWatch {
     this.groups = new Map();
     let workers: ServingWorkers | undefined;
     for (const { method, filter, waiting } of dueJobsOf(queues)) {
-      const key = `${method} ${filter}`;
-      const known = before.get(key);
+      const known = before.get(method)?.get(filter);
       let missing = known?.missing;
       if (known === undefined || hasChanged) {
         workers ??= new ServingWorkers(registry.snapshot().workers);
         missing = workers.missingFor(method, filter);
       }
-      const sinceMs = known?.missing === undefined ? clock.nowMs() : known.sinceMs;
-      this.groups.set(key, { method, filter, waiting, missing, sinceMs });
+      const sinceMs = known?.missing === undefined ? Math.floor(clock.wallMs()) : known.sinceMs;
+      this.groups
+        .getOrInsertComputed(method, () => new Map())
+        .set(filter, { method, filter, waiting, missing, sinceMs });
     }
+  }
+
+  /** Since when jobs have been without a worker, by the wall clock; `undefined` if they have one. */
+  sinceMs(method: string, filter: string): number | undefined {
+    const group = this.groups.get(method)?.get(filter);
+    return group?.missing === undefined ? undefined : group.sinceMs;
   }
 
   /** The longest waits first. */
   list(): UnservedJobs[] {
-    const nowMs = this.deps.clock.nowMs();
+    const wallMs = this.deps.clock.wallMs();
     const unserved: UnservedJobs[] = [];
-    for (const { sinceMs, missing, ...jobs } of this.groups.values()) {
-      if (missing !== undefined) unserved.push({ missing, unservedMs: Math.round(nowMs - sinceMs), ...jobs });
+    for (const { sinceMs, missing, ...jobs } of this.groups.values().flatMap((groups) => groups.values())) {
+      const unservedMs = Math.max(0, Math.round(wallMs - sinceMs));
+      if (missing !== undefined) unserved.push({ missing, unservedMs, ...jobs });
     }
     return unserved.sort((a, b) => b.unservedMs - a.unservedMs);
   }
@@ -54,7 +91,11 @@ type DueJobs = Pick<UnservedJobs, 'method' | 'filter' | 'waiting'>;
 
 interface WaitingGroup extends DueJobs {
   readonly missing: UnservedJobs['missing'] | undefined;
-  readonly sinceMs: number;
+  sinceMs: number;
+}
+
+function dueMs({ time }: JobEntry): number {
+  return time?.deadlineMs ?? 0;
 }
 
 function* dueJobsOf(queues: Iterable<JobQueue>): Generator<DueJobs> {

@@ -81,9 +81,13 @@ export class WorkerLink {
     return this.sequence > 0 && (this.answer !== undefined || nowMs - this.heardMs < AWAKE_MS);
   }
 
+  /** Whether it would probably receive and start a job that it has a slot for. */
+  takesJobs(nowMs: number): boolean {
+    return !this.isDraining && this.isAwake(nowMs) && !this.polls.isOverdue(nowMs);
+  }
+
   /** A child can also use the slots of parents, which could otherwise wait for it in all slots. */
   hasSlot(method: string, depth: number, nowMs: number): boolean {
-    if (this.isDraining || !this.isAwake(nowMs) || this.polls.isOverdue(nowMs)) return false;
     const lentClaims = this.lentClaims.availableAt(depth);
     if (this.claims.size >= Math.min(LIMITS.jobsPerWorkerMax + lentClaims, CLAIMS_WITH_PARENTS_MAX)) return false;
     const busyUntilMs = lentClaims > 0 ? this.busyForChildrenUntilMs : this.busyUntilMs;

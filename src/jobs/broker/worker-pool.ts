@@ -1,4 +1,4 @@
-import { parseWorkerFilter, type WorkerFilter } from '../../client/index.js';
+import { parseWorkerFilter } from '../../client/index.js';
 import type { WorkerRecord } from '../../registry/index.js';
 import type { BrokerDependencies } from './dependencies.js';
 import type { MethodHealth } from './method-health.js';
@@ -19,6 +19,9 @@ export interface AvailableWorker {
   readonly link: WorkerLink | undefined;
 }
 
+/** Why no worker of a pool can start a job. */
+export type PoolObstacle = 'noWorker' | 'noMatch' | 'unready' | 'unresponsive' | WorkerObstacle;
+type WorkerObstacle = 'slots' | 'isolation' | 'otherWorker';
 type Order = 'oldestFirst' | 'newestFirst';
 
 /** The workers that can run one kind of a method's jobs. */
@@ -28,7 +31,7 @@ export class WorkerPool {
   private readonly links: WorkerLinks;
   private readonly health: MethodHealth;
   private readonly method: string;
-  private readonly matches: WorkerFilter;
+  private readonly matches: (worker: WorkerRecord) => boolean;
   /** In round-robin order. It may contain links that have no slot, which {@link findFree} removes. */
   private readonly free: Set<WorkerLink>;
   private readonly matching = new WeakMap<WorkerRecord, boolean>();
@@ -40,7 +43,7 @@ export class WorkerPool {
     this.links = links;
     this.health = health;
     this.method = method;
-    this.matches = parseWorkerFilter(kind.filter);
+    this.matches = runsJobs(method, kind.filter);
     this.free = new Set(links.byName.values());
   }
 
@@ -51,12 +54,27 @@ export class WorkerPool {
 
   /** The next worker that can start a job now, and that passes the test. */
   findFree(isSuitable?: (link: WorkerLink) => boolean): WorkerLink | undefined {
-    const nowMs = this.deps.clock.nowMs();
     for (const link of this.free) {
-      if (!this.hasSlot(link) || !link.isolation.admits(undefined, nowMs)) this.free.delete(link);
-      else if (!this.avoids(link) && (isSuitable === undefined || isSuitable(link))) return link;
+      const obstacle = this.obstacleAt(link);
+      if (obstacle === 'slots' || obstacle === 'isolation') this.free.delete(link);
+      else if (obstacle === undefined && (isSuitable === undefined || isSuitable(link))) return link;
     }
     return undefined;
+  }
+
+  /** Why {@link findFree} finds no worker. A worker with a free slot says more than the busy ones. */
+  obstacle(): PoolObstacle | undefined {
+    let found: WorkerObstacle | undefined;
+    for (const link of this.links.byName.values()) {
+      if (!this.takesJobs(link)) continue;
+      const obstacle = this.obstacleAt(link);
+      if (obstacle === undefined) return undefined;
+      if (found === undefined || found === 'slots') found = obstacle;
+    }
+    if (found !== undefined) return found;
+    const workers = this.registered();
+    if (workers.length === 0) return 'noMatch';
+    return workers.every(({ unready }) => unready !== undefined) ? 'unready' : 'unresponsive';
   }
 
   /** Unlike {@link findFree}, this includes the workers that are kept for suspects. */
@@ -67,11 +85,7 @@ export class WorkerPool {
   }
 
   hasSlot(link: WorkerLink): boolean {
-    const { clock, liveness } = this.deps;
-    if (!link.hasSlot(this.method, this.kind.depth, clock.nowMs())) return false;
-    const record = this.links.recordOf(link);
-    if (record === undefined || !this.includes(record)) return false;
-    return liveness.of(link.worker) !== 'failed' && !liveness.isBusy(link.worker);
+    return link.hasSlot(this.method, this.kind.depth, this.deps.clock.nowMs()) && this.takesJobs(link);
   }
 
   /** In the order in which their registrations last changed. */
@@ -101,6 +115,20 @@ export class WorkerPool {
     }
   }
 
+  private obstacleAt(link: WorkerLink): WorkerObstacle | undefined {
+    if (!this.hasSlot(link)) return 'slots';
+    if (!link.isolation.admits(undefined, this.deps.clock.nowMs())) return 'isolation';
+    return this.avoids(link) ? 'otherWorker' : undefined;
+  }
+
+  private takesJobs(link: WorkerLink): boolean {
+    const { clock, liveness } = this.deps;
+    if (!link.takesJobs(clock.nowMs())) return false;
+    const record = this.links.recordOf(link);
+    if (record === undefined || !this.includes(record)) return false;
+    return liveness.of(link.worker) !== 'failed' && !liveness.isBusy(link.worker);
+  }
+
   /** An ejected worker still gets the jobs that no other worker could run. */
   private avoids(link: WorkerLink): boolean {
     if (!this.health.isEjected(link)) return false;
@@ -114,10 +142,15 @@ export class WorkerPool {
   includes(record: WorkerRecord): boolean {
     let isIncluded = this.matching.get(record);
     if (isIncluded === undefined) {
-      const { state, methods } = record;
-      isIncluded = state === 'active' && methods.some(({ name }) => name === this.method) && this.matches(record);
+      isIncluded = this.matches(record);
       this.matching.set(record, isIncluded);
     }
     return isIncluded;
   }
+}
+
+/** Returns a test of whether a registration is one for a method's jobs with a filter. */
+export function runsJobs(method: string, filter: string): (worker: WorkerRecord) => boolean {
+  const matches = parseWorkerFilter(filter);
+  return (worker) => worker.state === 'active' && worker.methods.some(({ name }) => name === method) && matches(worker);
 }

@@ -1,4 +1,5 @@
 /** What clients, directors and workers share about durable jobs. It is the only part that every node loads. */
+export { describeWait } from './describe-wait.js';
 export {
   fromBytes,
   type JobOperation,
@@ -17,3 +18,4 @@ export {
   type JobStatus,
   REJECTED_INPUT_MESSAGE,
 } from './status.js';
+export type { JobBacklog, JobWaitReason } from './wait-reason.js';

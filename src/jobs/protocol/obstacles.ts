@@ -9,12 +9,12 @@ export interface JobObstacles {
 /** Due jobs that no active worker could run. Those of a paused method do not count. */
 export interface UnservedJobs {
   readonly method: string;
-  /** Empty for jobs without a filter. */
+  /** Empty for jobs without a filter, and for a caller that is neither an administrator nor one of their submitters. */
   readonly filter: string;
   readonly waiting: number;
   /** What no worker has: any method of the service, this method, or the tags for the filter. */
   readonly missing: 'service' | 'method' | 'tags';
-  /** How long the current leader has seen such jobs without a worker. */
+  /** How long such jobs have been without a worker. */
   readonly unservedMs: number;
 }
 

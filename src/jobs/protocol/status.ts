@@ -6,6 +6,7 @@ import {
   type RpcCode,
   type RpcReason,
 } from '../../base/index.js';
+import type { JobBacklog, JobWaitReason } from './wait-reason.js';
 
 /** The states of a job. The last four are outcomes. The order is part of the stored format. */
 export const JOB_STATES = ['waiting', 'delayed', 'running', 'succeeded', 'failed', 'interrupted', 'cancelled'] as const;
@@ -37,6 +38,8 @@ export interface JobStatus {
   readonly state: JobState;
   readonly fairnessKey?: string | undefined;
   readonly priority: JobPriority;
+  /** Selects its workers. Only the submitter and administrators receive it. */
+  readonly filter?: string | undefined;
   /** The identity that submitted it, as `ROLE:ID`. */
   readonly submitter: string;
   /** The gateway's user for whom it was submitted. */
@@ -44,6 +47,8 @@ export interface JobStatus {
   readonly submittedAtMs: number;
   /** When it is due, when its current attempt started, or when it ended, depending on `state`. */
   readonly atMs: number;
+  /** Why it does not start, while it is waiting or delayed. */
+  readonly waitReason?: JobWaitReason | undefined;
   /** The attempts that have ended with an error. */
   readonly failedAttempts: number;
   /** The worker of the current attempt. */
@@ -115,6 +120,8 @@ export interface JobSettings {
 export interface JobQueueStatus extends JobSettings {
   readonly method: string;
   readonly counts: Readonly<Record<JobState, number>>;
+  /** Why the waiting and delayed jobs do not start, the most frequent reason first. Missing if the leader is too old to say. */
+  readonly backlog?: readonly JobBacklog[] | undefined;
   /** What they use of the quota. */
   readonly bytes: number;
   /** The last 5 jobs that have failed or were interrupted, newest first. */

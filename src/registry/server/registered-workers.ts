@@ -1,4 +1,4 @@
-import { formatAddress, Listeners, type NodeId, type SocketAddress } from '../../base/index.js';
+import { type Clock, formatAddress, Listeners, type NodeId, type SocketAddress } from '../../base/index.js';
 import type { KvWatch, MetadataStore, WatchEvent } from '../../metadata/index.js';
 import { recordBytes } from '../record-bytes.js';
 import type { RegistryChange, RemovalCause, WorkerRecord } from '../worker-record.js';
@@ -20,9 +20,12 @@ export interface LoggedChange {
  * barrier it is as recent as the barrier promises.
  */
 export class RegisteredWorkers {
-  readonly log = new ChangeLog(retainedBytes);
+  readonly log = new ChangeLog<LoggedChange & { readonly atMs: number }>(retainedBytes);
   readonly shares = new CertificateShares();
   private readonly metadata: Pick<MetadataStore, 'machine' | 'watch'>;
+  private readonly clock: Clock;
+  /** When this director last replaced its state, which empties the log. */
+  private replaced = { revision: 0, atMs: 0 };
   private readonly workersById = new Map<NodeId, LeasedWorker>();
   private readonly byAddress = new WorkerIndex(({ record }) => formatAddress(record.address));
   private readonly byInstance = new WorkerIndex(({ record }) => record.instance);
@@ -32,7 +35,8 @@ export class RegisteredWorkers {
   /** All changes up to this revision are in the map, and listeners have been called for them. */
   private revisionReached = 0;
 
-  constructor(metadata: Pick<MetadataStore, 'machine' | 'watch'>) {
+  constructor(metadata: Pick<MetadataStore, 'machine' | 'watch'>, clock: Clock) {
+    this.clock = clock;
     this.metadata = metadata;
     this.kvWatch = this.watchFrom(1);
     this.catchUp();
@@ -65,6 +69,18 @@ export class RegisteredWorkers {
 
   withInstance(instance: string): readonly LeasedWorker[] {
     return this.byInstance.get(instance);
+  }
+
+  /**
+   * The latest wall-clock time at which a record that passes the test may have been replaced or removed after a revision, or
+   * `-Infinity`. A change that this director has replayed or no longer knows counts as late as it could have been.
+   */
+  lastLeftMs(test: (worker: WorkerRecord) => boolean, revision: number): number {
+    const { oldestRevision } = this.log;
+    const changes = this.log.after(Math.max(revision, oldestRevision)) ?? [];
+    const last = changes.findLast(({ previous }) => previous !== undefined && test(previous));
+    if (last !== undefined || revision >= oldestRevision) return last?.atMs ?? Number.NEGATIVE_INFINITY;
+    return oldestRevision === this.replaced.revision ? this.replaced.atMs : (changes[0]?.atMs ?? this.clock.wallMs());
   }
 
   /**
@@ -146,6 +162,7 @@ export class RegisteredWorkers {
     this.revisionReached = revision;
     // The differences are of no use to a client whose revision lies between the two states.
     this.log.restartAt(revision);
+    this.replaced = { revision, atMs: this.clock.wallMs() };
   }
 
   private readAll(): Map<NodeId, LeasedWorker> {
@@ -159,7 +176,7 @@ export class RegisteredWorkers {
 
   private apply(change: RegistryChange, lease: number): void {
     const previous = this.workersById.get(change.type === 'put' ? change.worker.id : change.id);
-    this.log.append({ revision: change.revision, change, previous: previous?.record });
+    this.log.append({ revision: change.revision, change, previous: previous?.record, atMs: this.clock.wallMs() });
     this.listed = undefined;
     if (previous !== undefined) this.unindex(previous);
     if (change.type === 'put') this.put({ record: change.worker, lease });

@@ -59,7 +59,7 @@ export class RegistryStore {
     this.epoch = clusterId;
     this.metadata = metadata;
     this.clock = clock;
-    this.workers = new RegisteredWorkers(metadata);
+    this.workers = new RegisteredWorkers(metadata, clock);
     this.renewals = new RenewalBatcher(metadata, clock);
     this.idGuard = new IdGuard({ metadata, probeInstance, logger });
     this.workers.onChange((change) => warnOfExpiry(change, metadata, logger));
@@ -77,6 +77,11 @@ export class RegistryStore {
   /** The latest changes of workers. */
   get log(): Pick<ChangeLog<LoggedChange>, 'after' | 'revision' | 'oldestRevision'> {
     return this.workers.log;
+  }
+
+  /** See {@link RegisteredWorkers.lastLeftMs}. */
+  lastLeftMs(test: (worker: WorkerRecord) => boolean, revision: number): number {
+    return this.workers.lastLeftMs(test, revision);
   }
 
   /**
