@@ -67,7 +67,7 @@ function Panels({ snapshot, isStale }: { readonly snapshot: ClusterSnapshot; rea
           history={history}
           trouble={trouble}
         />
-        <Queues queues={snapshot.queues} />
+        <Queues queues={snapshot.queues} groups={snapshot.groups} />
         <StoredWorkPanels hasActions={snapshot.hasActions} />
         <Methods methods={snapshot.methods} failing={failing} sample={sampleOf(snapshot)} />
         {snapshot.metadata !== 'none' && <Keys access={snapshot.metadata} />}

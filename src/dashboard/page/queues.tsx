@@ -1,12 +1,14 @@
-import type { QueueView } from '../snapshot.js';
+import type { ClusterSnapshot } from '../snapshot.js';
 import { count } from './format.js';
 import { Panel, Table } from './panel.js';
 
 /** The methods with slots or waiting calls. The panel is hidden when there are none. */
-export function Queues({ queues }: { readonly queues: readonly QueueView[] }) {
+export function Queues({ queues, groups }: Pick<ClusterSnapshot, 'queues' | 'groups'>) {
   if (queues.length === 0) return null;
+  const hasLeader = groups.some(({ id, leader }) => id === 0 && leader !== undefined);
+  const note = hasLeader ? 'now, for all clients' : 'jobs are not counted: there is no leader';
   return (
-    <Panel id="queues" title="Queues" note="now, for all clients">
+    <Panel id="queues" title="Queues" note={note}>
       <Table columns={['Method', 'Waiting', 'Oldest wait', 'Busy slots', 'Slots']}>
         {queues.map(({ method, waiting, oldestWaitMs, busySlots, slots, isUnlimited }) => (
           <tr key={method}>

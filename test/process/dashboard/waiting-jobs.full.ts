@@ -211,6 +211,7 @@ describe('waiting jobs in the dashboard and on the command line', () => {
     await directors.kill(ids.find((id) => id !== leader && id !== follower) ?? '');
     await text('.problems', 'jobs may be stuck');
     await text('#jobs', 'out of date');
+    await text('#queues', 'jobs are not counted');
     const { problems, jobBacklogs } = await statusWhen(() => true);
     expect(problems.map(({ what }) => what).join()).to.include('jobs may be stuck');
     expect(jobBacklogs).to.equal(undefined);
