@@ -49,8 +49,8 @@ export const JOB_COLUMNS: readonly TableColumn<JobStatus>[] = [
   { title: 'AT', value: ({ atMs }) => formatTime(atMs) },
   { title: 'FAILURES', value: ({ failedAttempts }) => String(failedAttempts), align: 'right' },
   { title: 'WORKER', value: ({ worker }) => worker ?? '-' },
-  { title: 'LAST ERROR', value: ({ error }) => orDash(error, formatError) },
   { title: 'WAITS BECAUSE', value: ({ waitReason }) => orDash(waitReason, formatWait) },
+  { title: 'LAST ERROR', value: ({ error }) => orDash(error, formatError) },
 ];
 
 export const CHILD_COLUMNS: readonly TableColumn<JobStatus>[] = [

@@ -43,7 +43,7 @@ const UNREADY = `${IMPORTS}
   export const chromium = readiness('chromium', { check: () => false });
 `;
 
-/** Each method has one job, with the id `held`, that waits for this reason. */
+/** Each method has a job with the id `held` that waits for this reason. */
 const CASES: readonly (readonly [method: string, kind: JobWaitKind, text: string])[] = [
   ['pdf.print', 'unready', 'no worker is ready'],
   ['video.encode', 'slots', 'all slots are busy'],
@@ -112,7 +112,9 @@ describe('waiting jobs in the dashboard and on the command line', () => {
     await method('video.publish').configure({ ratePerSecond: 0.0001 });
     await method('video.purge').configure({ paused: true });
     const key = { fairnessKey: 'acme' };
-    for (const name of ['encode', 'export', 'publish']) await method(`video.${name}`)({}, { ...key, leaseMs: '1h' });
+    for (const name of ['encode', 'export']) await method(`video.${name}`)({}, { ...key, leaseMs: '1h' });
+    // Each new leader starts one of these, and a starved cluster may elect several.
+    await method('video.publish').all(Array(10).fill({ input: {} }), key);
     const options: Record<string, object> = {
       'video.notify': { backoffMs: '1h' },
       'video.remind': { delayMs: '1d' },
@@ -144,7 +146,7 @@ describe('waiting jobs in the dashboard and on the command line', () => {
   }
 
   it("shows each backlog's reason on the page, in flotilla jobs and in status --json", async () => {
-    for (const [, , reason] of CASES) await text('#jobs .wait', `1 job: ${reason}, waiting since `);
+    for (const [, , reason] of CASES) await text('#jobs .wait', new RegExp(`^\\d+ jobs?: ${reason}, waiting since `));
     const { jobBacklogs = [] } = await statusWhen(() => true);
     expect(jobBacklogs.map(({ method, kind }) => [method, kind])).to.deep.equal(CASES.map((each) => each.slice(0, 2)));
     const queues = JSON.parse(await output('jobs --json')) as JobQueueStatus[];
@@ -153,7 +155,7 @@ describe('waiting jobs in the dashboard and on the command line', () => {
     );
     const table = await output('jobs');
     for (const [method, , reason] of CASES)
-      expect(table).to.match(new RegExp(`^${method} +1  ${reason}, waiting since `, 'm'));
+      expect(table).to.match(new RegExp(`^${method} +\\d+  ${reason}, waiting since `, 'm'));
   });
 
   it("shows each job's reason in the list and in the opened job", async () => {
@@ -167,7 +169,7 @@ describe('waiting jobs in the dashboard and on the command line', () => {
     await text('#job dd', /^gpu=h100$/);
     await photograph('reasons');
     expect(await output('jobs list video.remind')).to.match(
-      /^held .* submitted with a delay, waiting since \S+, until \S+$/m,
+      /^held .* submitted with a delay, waiting since \S+, until \S+ +-$/m,
     );
     expect(await output('jobs show video.upscale held'))
       .to.match(/^waits because +no worker matches the filter gpu=h100, waiting since /m)
