@@ -60,7 +60,7 @@ export interface ClusterStatus {
   readonly servesJobs?: boolean | undefined;
   /** Jobs without a worker, and tight shares of the job quota. Only the leader has it, and only if there are any. */
   readonly jobObstacles?: JobObstacles | undefined;
-  /** The latest events, newest first. A caller without the permission `administer` gets only the restarts of workers. */
+  /** The latest events, newest first. A caller without the permission `administer` gets no ejections. */
   readonly events?: readonly ClusterEvent[] | undefined;
   /** Workers that this director removed because their certificates expired. */
   readonly expiredWorkers?: readonly string[] | undefined;
@@ -204,6 +204,11 @@ export interface ClusterMember {
   readonly liveness?: 'alive' | 'suspected' | 'failed' | undefined;
   /** The failure detector's confidence that the node is alive, from 0 to 1; missing where no failure detector runs. */
   readonly health?: number | undefined;
+}
+
+/** The events for a reader without the permission `administer`. Ejections name other clients and their troubles. */
+export function publicEvents<Event extends ClusterEvent>(events: readonly Event[]): Event[] {
+  return events.filter(({ type }) => type !== 'ejected');
 }
 
 /** The error for a director that belongs to a cluster other than `expected`. One that is starting belongs to none. */

@@ -21,6 +21,7 @@ export {
   type GroupMember,
   type GroupStatus,
   type MetadataStatus,
+  publicEvents,
   type QueueStatus,
   type WaitingGroup,
   type WorkerRestart,

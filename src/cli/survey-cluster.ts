@@ -1,4 +1,4 @@
-import { askDirectors, type DirectorClient, diagnose, GRACE_MS, sampleOfNodes } from '../admin/index.js';
+import { askDirectors, type DirectorClient, diagnose, GRACE_MS, sampleOfNodes, type Warning } from '../admin/index.js';
 import { messageOf, RpcError } from '../base/index.js';
 import { listPartitionedServices } from '../partitions/index.js';
 
@@ -18,24 +18,23 @@ export async function surveyCluster(
   const members = await directors.members({ timeoutMs }, survey.answering[0]?.address).catch(() => []);
   const queried = all ? members : sampleOfNodes(members);
   const reports = await directors.reports(queried, { timeoutMs: REPORTS_MS });
-  const diagnosis = diagnose({ survey, members, reports, wallMs });
-  const problems = [...diagnosis.problems];
-  const warnings = [...diagnosis.warnings];
+  const unchecked: Warning[] = [];
   const warn =
     (subject: string) =>
     (error: unknown): undefined => {
       if (RpcError.from(error).reason === 'FORBIDDEN') return;
-      warnings.push({ what: `${subject} were not checked (${messageOf(error)})`, todo: 'try again' });
+      unchecked.push({ what: `${subject} were not checked (${messageOf(error)})`, todo: 'try again' });
     };
   const groups = survey.answering.flatMap(({ status }) => status.groups);
   const partitions = groups.some(({ id, role }) => id === 0 && role === 'leader')
     ? await listPartitionedServices(directors.metadata, AbortSignal.timeout(timeoutMs)).catch(warn('partitions'))
     : undefined;
-  for (const service of partitions ?? []) problems.push(...service.problems);
   const leader = withJobs ? survey.answering.find(({ status }) => status.servesJobs) : undefined;
   const queues = leader && (await directors.jobQueues(leader.address, { timeoutMs }).catch(warn('waiting jobs')));
   const jobBacklogs = queues?.flatMap(({ method, backlog = [] }) => backlog.map((reason) => ({ method, ...reason })));
-  return { survey, wallMs, members, queried, reports, partitions, jobBacklogs, problems, warnings };
+  const observation = { survey, members, reports, partitions, wallMs };
+  const { problems, warnings } = diagnose(observation);
+  return { ...observation, queried, jobBacklogs, problems, warnings: [...warnings, ...unchecked] };
 }
 
 const REPORTS_MS = 2_000;

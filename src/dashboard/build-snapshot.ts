@@ -1,36 +1,32 @@
 import {
   type ClusterMember,
-  diagnose,
   fallbacksOf,
-  formatSize,
   formatTransports,
   isStarved,
   type NodeReport,
+  type Observation,
   partitionedPairs,
   reportsByGroup,
   type Survey,
-  summarizeProblems,
 } from '../admin/index.js';
 import { LatencyHistogram } from '../base/index.js';
 import { type NodeActivity, userCalls } from '../node/index.js';
 import type { NodeAnswer } from './node-answers.js';
-import type {
-  ClusterSnapshot,
-  GroupMemberView,
-  GroupView,
-  MethodView,
-  NodeView,
-  PathView,
-  Verdict,
-} from './snapshot.js';
+import type { ClusterSnapshot, GroupMemberView, GroupView, MethodView, NodeView, PathView } from './snapshot.js';
 import type { DashboardSource } from './source.js';
+
+/** A snapshot before it is adapted to a reader. All readers share it, so it must not be modified. */
+export interface SharedSnapshot extends Omit<ClusterSnapshot, 'verdict' | 'metadata' | 'hasActions'> {
+  readonly observation: Observation;
+}
 
 /** Builds the page's data from the list of all members and the latest answers of the polled ones. */
 export function buildSnapshot(
   source: DashboardSource,
   answers: readonly NodeAnswer[],
   members: readonly ClusterMember[],
-): Omit<ClusterSnapshot, 'metadata' | 'hasActions'> {
+  partitions: Observation['partitions'],
+): SharedSnapshot {
   const { clock, id } = source;
   const nowMs = clock.nowMs();
   const own = source.status();
@@ -42,7 +38,7 @@ export function buildSnapshot(
     director: id,
     version: own.version,
     clusterId: own.clusterId,
-    verdict: verdictOf(surveyOf(answers, nowMs), members, reports, clock.wallMs()),
+    observation: { survey: surveyOf(answers, nowMs), members, reports, partitions, wallMs: clock.wallMs() },
     transports: formatTransports(reports),
     fallbacks: fallbacksOf(reports),
     nodes: answers.map((answer) => nodeView(answer, leader, nowMs)),
@@ -73,26 +69,6 @@ function surveyOf(answers: readonly NodeAnswer[], nowMs: number): Survey {
       return error === undefined || !isSilent(answer, nowMs) ? [] : [{ address: member.address, ok: false, error }];
     }),
   };
-}
-
-function verdictOf(
-  survey: Survey,
-  members: readonly ClusterMember[],
-  reports: readonly NodeReport[],
-  wallMs: number,
-): Verdict {
-  const problems = summarizeProblems(diagnose({ survey, members, reports, wallMs }).problems);
-  const [first] = problems;
-  const summary = first?.what ?? formatSize(survey);
-  return { state: first?.state ?? 'well', summary, problems };
-}
-
-/** The verdict for a viewer who may not see the texts of errors. */
-export function withoutMessages(verdict: Verdict): Verdict {
-  const problems = verdict.problems.map(({ calls, ...problem }) => {
-    return { ...problem, calls: calls && { ...calls, latest: { ...calls.latest, message: undefined } } };
-  });
-  return { ...verdict, problems };
 }
 
 function nodeView(answer: NodeAnswer, leader: string | undefined, nowMs: number): NodeView {

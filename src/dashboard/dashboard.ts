@@ -1,9 +1,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { publicEvents } from '../admin/index.js';
 import { messageOf, RpcError } from '../base/index.js';
 import { certificateOf, type HttpPages, remoteOf } from '../observability/index.js';
 import { authorizeAction, parseAction } from './action-requests.js';
 import { isAsset, sendAsset } from './assets.js';
-import { withoutMessages } from './build-snapshot.js';
+import { buildVerdict } from './build-verdict.js';
 import { findChildren, findJobs, type JobReader } from './job-requests.js';
 import { changeKey, listKeys, readKey } from './key-requests.js';
 import { LiveData } from './live-data.js';
@@ -64,9 +65,15 @@ export class Dashboard implements HttpPages {
 
   /** Adapts the snapshot that all readers share to one of them. */
   private async snapshotFor(reader: Reader): Promise<ClusterSnapshot> {
-    const shared = await this.live.snapshot();
-    const verdict = reader.maySeeErrors() ? shared.verdict : withoutMessages(shared.verdict);
-    return { ...shared, verdict, metadata: accessOf(reader), hasActions: this.actionToken !== undefined };
+    const { observation, ...shared } = await this.live.snapshot();
+    const events = reader.mayAdminister() ? shared.events : publicEvents(shared.events);
+    return {
+      ...shared,
+      verdict: buildVerdict(observation, reader),
+      events,
+      metadata: accessOf(reader),
+      hasActions: this.actionToken !== undefined,
+    };
   }
 
   private async answerKeys(request: IncomingMessage, response: ServerResponse, path: string): Promise<void> {

@@ -1,10 +1,8 @@
 import { buildHistory } from './build-history.js';
-import { buildSnapshot } from './build-snapshot.js';
+import { buildSnapshot, type SharedSnapshot } from './build-snapshot.js';
 import { NodeAnswers } from './node-answers.js';
+import { PartitionPoll } from './partition-poll.js';
 import type { DashboardSource } from './source.js';
-
-/** A snapshot before it is adapted to a reader. All readers share it, so it must not be modified. */
-type SharedSnapshot = ReturnType<typeof buildSnapshot>;
 
 /**
  * The cluster's state for all browsers. Only a request starts a round of polls, and at most one every 2 seconds. So the nodes are
@@ -13,17 +11,19 @@ type SharedSnapshot = ReturnType<typeof buildSnapshot>;
 export class LiveData {
   private readonly source: DashboardSource;
   private readonly answers: NodeAnswers;
+  private readonly partitions: PartitionPoll;
   private round: Round | undefined;
 
   constructor(source: DashboardSource) {
     this.source = source;
     this.answers = new NodeAnswers(source);
+    this.partitions = new PartitionPoll(source);
   }
 
   async snapshot(): Promise<SharedSnapshot> {
     const { source, answers } = this;
     const round = await this.currentRound();
-    round.snapshot ??= buildSnapshot(source, answers.list(), answers.members);
+    round.snapshot ??= buildSnapshot(source, answers.list(), answers.members, this.partitions.services);
     return round.snapshot;
   }
 
@@ -39,7 +39,7 @@ export class LiveData {
   private async currentRound(): Promise<Round> {
     const nowMs = this.source.clock.nowMs();
     if (this.round === undefined || nowMs - this.round.startedMs >= ROUND_MS) {
-      this.round = { startedMs: nowMs, polled: this.answers.refresh() };
+      this.round = { startedMs: nowMs, polled: Promise.all([this.answers.refresh(), this.partitions.refresh()]) };
     }
     const { round } = this;
     await round.polled;
@@ -50,7 +50,7 @@ export class LiveData {
 /** One poll of the nodes, and what requests have built from it so far. */
 interface Round {
   readonly startedMs: number;
-  readonly polled: Promise<void>;
+  readonly polled: Promise<unknown>;
   snapshot?: SharedSnapshot;
   historyJson?: string;
 }

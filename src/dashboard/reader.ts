@@ -5,8 +5,9 @@ import type { DashboardSource } from './source.js';
 
 /** The permissions of a request's sender. */
 export interface Reader extends KeyReader {
-  /** Whether the reader may see the messages of failed calls, which can quote any tenant's data. */
-  maySeeErrors(): boolean;
+  mayAdminister(): boolean;
+  /** Whether the reader may see the messages of failed calls and the filters of jobs, which can quote any tenant's data. */
+  maySeeTexts(): boolean;
 }
 
 /**
@@ -21,7 +22,8 @@ export function readerOf(source: DashboardSource, access: MetadataAccess, certif
     return holder?.may(key === '' ? permission : `${permission}:${key}`) ?? false;
   };
   return {
-    maySeeErrors: () => access !== 'none' && has('administer', ''),
+    mayAdminister: () => has('administer', ''),
+    maySeeTexts: () => access !== 'none' && has('administer', ''),
     mayRead: (key) => access !== 'none' && has('read', key),
     mayWrite: (key) => {
       // The page holds no locks, so every entry of a queue belongs to someone else.

@@ -40,6 +40,7 @@ export interface Verdict {
   readonly summary: string;
   /** The worst first. */
   readonly problems: readonly ProblemView[];
+  readonly warnings: readonly Omit<ProblemView, 'state'>[];
 }
 
 /** The fields are those of `Problem`. */

@@ -5,6 +5,7 @@ import {
   type ClusterStatus,
   type GroupMember,
   type GroupStatus,
+  publicEvents,
 } from '../admin/index.js';
 import { formatAddress, type NodeId, roundRobin, type SocketAddress } from '../base/index.js';
 import { datagramStatus, type NodeRuntime } from '../node/index.js';
@@ -35,8 +36,7 @@ export function implementCluster(deps: ClusterHandlersDependencies): Implementat
   return implement(ClusterService, {
     status: (_request, { peer }) => {
       const status = statusOf(deps, peer);
-      // Every node can see restarts in the registry, but not the names and troubles of other clients.
-      return peer.may(ADMINISTER) ? status : { ...status, events: status.events?.filter(({ restart }) => restart) };
+      return peer.may(ADMINISTER) ? status : { ...status, events: publicEvents(status.events ?? []) };
     },
     members: () => ({ members: membersOf(deps, DETAILS_BYTES_MAX) }),
   });

@@ -16,6 +16,8 @@ export interface Observation {
   readonly members: readonly ClusterMember[];
   /** The nodes' own reports; in a large cluster, those of a sample. */
   readonly reports: readonly NodeReport[];
+  /** The partitioned services whose keys the reader may see. */
+  readonly partitions?: readonly { readonly name: string; readonly problems: readonly Problem[] }[] | undefined;
   /** When the directors answered, in milliseconds since the epoch. */
   readonly wallMs: number;
 }
@@ -27,7 +29,7 @@ export interface Diagnosis {
 }
 
 /** Finds what is wrong with a cluster. The commands and the dashboard all show this one result. */
-export function diagnose({ survey, members, reports, wallMs }: Observation): Diagnosis {
+export function diagnose({ survey, members, reports, partitions = [], wallMs }: Observation): Diagnosis {
   const views = groupViews(survey);
   const problems = [
     // Among equally severe problems, causes come before their effects.
@@ -47,6 +49,7 @@ export function diagnose({ survey, members, reports, wallMs }: Observation): Dia
     ...lostWorkers(survey, wallMs),
     ...unreadyWorkers(members),
     ...workersIn(survey, members),
+    ...partitions.flatMap(({ problems }) => problems),
     ...missingMethods(survey),
     ...failingMethods(reports, wallMs),
     ...jobProblems(survey).map((problem): Problem => ({ state: 'degraded', ...problem })),

@@ -2,7 +2,7 @@ import type { ComponentChildren } from 'preact';
 import { useLayoutEffect } from 'preact/hooks';
 import type { ClusterSnapshot, ProblemView, Verdict } from '../snapshot.js';
 import { ErrorLink } from './failing-calls.js';
-import { dateTime } from './format.js';
+import { dateTime, plural } from './format.js';
 
 const WORDS = { well: 'Healthy', degraded: 'Degraded', down: 'Down' } as const;
 const SIGNS = { well: '✓', degraded: '!', down: '✕' } as const;
@@ -18,16 +18,24 @@ export function VerdictLine(props: {
   useTitle(verdict, trouble !== undefined);
   if (trouble !== undefined) return <OutOfDateLine snapshot={snapshot} trouble={trouble} />;
   if (verdict === undefined || snapshot === undefined) return <p class="verdict">Querying the nodes …</p>;
-  const { state, summary, problems } = verdict;
+  const { state, summary, problems, warnings } = verdict;
   return (
     <div class="top">
       <div role="status" class="problems">
         {problems.length === 0 ? (
           <StatusLine level={state} word={WORDS[state]} text={summary} />
         ) : (
-          problems.slice(0, SHOWN_MAX).map((problem) => <ProblemLine key={problem.what} problem={problem} />)
+          problems.slice(0, SHOWN_MAX).map(lineOf)
         )}
-        {problems.length > SHOWN_MAX && <p class="note">and {problems.length - SHOWN_MAX} more problems</p>}
+        {problems.length > SHOWN_MAX && (
+          <details>
+            <summary class="note">and {plural(problems.length - SHOWN_MAX, 'more problem')}</summary>
+            <div class="problems">{problems.slice(SHOWN_MAX).map(lineOf)}</div>
+          </details>
+        )}
+        {warnings.slice(0, SHOWN_MAX).map(({ what, todo }) => (
+          <StatusLine key={what} level="degraded" word="Warning" text={what} todo={todo} />
+        ))}
         {snapshot.fallbacks.slice(0, SHOWN_MAX).map(({ what, todo }) => (
           <StatusLine key={what} level="degraded" word="Fallback" text={what} todo={todo} />
         ))}
@@ -39,9 +47,9 @@ export function VerdictLine(props: {
   );
 }
 
-function ProblemLine({ problem: { state, what, todo, sinceMs, calls } }: { readonly problem: ProblemView }) {
+function lineOf({ state, what, todo, sinceMs, calls }: ProblemView) {
   return (
-    <StatusLine level={state} word={WORDS[state]} text={what} todo={todo}>
+    <StatusLine key={what} level={state} word={WORDS[state]} text={what} todo={todo}>
       {sinceMs !== undefined && <span class="since"> since {dateTime(sinceMs)}</span>}{' '}
       {calls !== undefined && <ErrorLink method={calls.method}>Show the error</ErrorLink>}
     </StatusLine>

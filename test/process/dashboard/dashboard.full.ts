@@ -162,6 +162,7 @@ describe('the dashboard in a browser', () => {
     for (const [key, fields] of Object.entries(keys))
       await client.metadata.put(`flotilla/partitions/index/${key}`, { json: { format: 1, worker: 'w1', ...fields } });
     await text('#partitions tbody', /^index412w1 \(2\)worker w1 cannot open partition 2 of index \(<b>no space<\/b>\)/);
+    await text('.problems', /Degraded worker w1 cannot open partition 2 of index \(<b>no space<\/b>\)/);
     await client.metadata.delete({ prefix: 'flotilla/partitions/' });
   });
 

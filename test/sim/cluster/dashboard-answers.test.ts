@@ -66,6 +66,7 @@ describe('the live data of a dashboard', () => {
       clock: cluster.clock,
       channels: cluster.channels('viewer', 'director'),
       status: () => director.status(),
+      metadata: () => undefined,
       members: () => {
         polls.count += 1;
         return members;

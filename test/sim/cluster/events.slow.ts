@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import { ClusterService, type ClusterStatus } from '../../../src/admin/index.js';
 import { pause } from '../../../src/base/index.js';
 import type { Director } from '../../../src/director/index.js';
+import { RegistryService } from '../../../src/registry/index.js';
 import { methodRef } from '../../../src/rpc/index.js';
 import type { Worker } from '../../../src/worker/index.js';
 import { problemsOf } from '../../support/diagnose.js';
@@ -98,18 +99,23 @@ describe('the restarts of a worker', () => {
     expect(cluster.events('joined').filter(({ text }) => text.startsWith('worker w1'))).to.have.length(4);
     expect(cluster.events('restarted')).to.deep.equal([]);
   });
+});
 
-  it('are the only events for a caller that may not administer', async () => {
+describe('an ejection', () => {
+  it('is the only event that is withheld from a caller that may not administer', async () => {
     const cluster = await EventCluster.start(1);
-    cluster.kill(await cluster.startWorker('w1'));
     await cluster.startWorker('w1');
+    const target = { address: directorAddress(1), role: 'director', id: undefined } as const;
+    const report = { missing: [], ejected: ['w1'] };
+    await cluster.run(
+      cluster.channels('bank').ask(target, methodRef(RegistryService, 'report'), report, { timeoutMs: 5_000 }),
+    );
     const typesFor = async (id: string) => {
-      const target = { address: directorAddress(1), role: 'director', id: undefined } as const;
       const asking = cluster.channels(id).ask(target, methodRef(ClusterService, 'status'), {}, { timeoutMs: 5_000 });
       return ((await cluster.run(asking)) as ClusterStatus).events?.map(({ type }) => type);
     };
-    expect(await typesFor('shop')).to.deep.equal(['restarted']);
-    expect(await typesFor('operator')).to.include.members(['restarted', 'joined', 'elected']);
+    expect(await typesFor('shop')).to.have.members(['joined', 'elected']);
+    expect(await typesFor('operator')).to.have.members(['ejected', 'joined', 'elected']);
   });
 });
 

@@ -35,6 +35,7 @@ describe('the views of a cluster with 300 workers', () => {
       channels: cluster.channels(),
       status: () => director.status(),
       members: () => members,
+      metadata: () => undefined,
     };
     const live = new LiveData(source as DashboardSource);
     const snapshots = [await cluster.run(live.snapshot())];
