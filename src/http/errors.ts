@@ -33,32 +33,48 @@ export class Rejection extends RpcError {
  * Returns what an HTTP client may learn about a failure. The messages of the cluster name its nodes, addresses and certificates,
  * and those of other errors may contain anything, so both are replaced.
  *
- * @param method the method that the gateway has called
  * @returns `thrown` itself if nothing is withheld
  */
-export function publicError(thrown: unknown, method: string | undefined): RpcError {
+export function publicError(thrown: unknown): RpcError {
   if (thrown instanceof Rejection) return thrown;
   if (!(thrown instanceof RpcError) || isWrapped(thrown)) return new RpcError('INTERNAL', 'the gateway failed');
+  // With 401 or 403, a page would sign its user out for the operator's mistake. A retry fails until the operator acts.
+  if (isDenial(thrown)) {
+    const reason = thrown.reason === 'FORBIDDEN' ? thrown.reason : 'CONNECT_FAILED';
+    const options = {
+      reason,
+      retryable: false,
+      maybeExecuted: thrown.maybeExecuted,
+      ...loggedFailureOf(thrown),
+    } as const;
+    return new RpcError('UNAVAILABLE', 'the cluster has denied access; see the log of the gateway', options);
+  }
   if (isInternalError(thrown)) return thrown.copy({ details: undefined }, 'the service could not complete the call');
   if (isPublicReason(thrown.reason)) return withoutInternalDetails(thrown);
-  const { reason, maybeExecuted, details, retryAfterMs = 0 } = thrown;
+  const { reason, maybeExecuted, retryAfterMs = 0 } = thrown;
   // 429 would tell the user that their own requests are too many.
   if (isShed(thrown)) {
     return new RpcError('UNAVAILABLE', 'the service is overloaded', { reason, maybeExecuted, retryAfterMs });
   }
   const excess = reason === 'MESSAGE_TOO_LARGE' && EXCEEDED_LIMIT.exec(thrown.message);
   if (excess) return thrown.copy({ details: undefined }, excess[0]);
-  const permission = reason === 'FORBIDDEN' && isRecord(details) ? details.right : undefined;
-  // A worker may call the same method, as one actor calls another. The message begins with the role that was denied.
-  if (permission === `call:${method}` && thrown.message.startsWith('client '))
-    return thrown.copy({ details: undefined }, 'the gateway may not call this method');
-  // With 401 or 403, a page would sign its user out for the operator's mistake.
-  if (permission !== undefined || reason === 'UNAUTHENTICATED') {
+  if (lacksPermission(thrown)) {
     const message = 'a node of the cluster was denied access; see the log of the gateway';
     return RpcError.of('HANDLER_FAILED', message, loggedFailureOf(thrown));
   }
   if (reason !== 'CLOSED') return thrown.copy({ details: undefined }, rowOf(reason).meaning);
   return new RpcError('UNAVAILABLE', 'the gateway is shutting down', { reason, retryable: true, maybeExecuted });
+}
+
+/** Whether the cluster has rejected a certificate, or the gateway's own lacks a permission. */
+function isDenial(error: RpcError): boolean {
+  if (error.code === 'UNAUTHENTICATED') return !isPublicReason(error.reason) || isInternalError(error);
+  // Once a handler has run, the denial may be that of a nested call. The message begins with the role that was denied.
+  return lacksPermission(error) && (!error.maybeExecuted || error.message.startsWith('client '));
+}
+
+function lacksPermission({ reason, details }: RpcError): boolean {
+  return reason === 'FORBIDDEN' && isRecord(details) && details.right !== undefined;
 }
 
 /** The beginning of an error that gives a count and its limit. The path after it may contain the keys of a reply. */

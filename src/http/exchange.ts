@@ -31,8 +31,6 @@ export class HttpExchange {
   readonly headers: Headers = new Headers({ 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' });
   /** All headers that the worker has sent in the latest attempt. */
   received: ReplyHeaders = {};
-  /** `service.method`, once it is known. */
-  method: string | undefined;
   readonly request: Request;
   readonly settings: GatewaySettings;
   private readonly controller = new AbortController();
@@ -155,7 +153,7 @@ export class HttpExchange {
   failure(thrown: unknown): RpcError {
     if (this.isPastDeadline(thrown)) this.expire();
     const original = this.cause ?? thrown;
-    const error = publicError(original, this.method);
+    const error = publicError(original);
     if (error === original || error.reason === 'CLOSED') return error;
     const { logger } = this.settings;
     const fields = { path: new URL(this.request.url).pathname, reason: error.reason, err: original };

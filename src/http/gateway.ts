@@ -39,7 +39,6 @@ export function createGateway(client: ClusterClient, options: GatewayOptions): F
       const job = jobs.serve(exchange, url, (name) => callHeaders(request, exposure.currentName(name), settings));
       if (job !== undefined) return await job;
       const method = exposure.find(...namesOf(url, settings.prefix));
-      exchange.method = method.name;
       const currentName = exposure.currentName(method.name);
       const call = { client, method, currentName, format: formatOf(request, method.definition), exchange };
       if (method.definition.kind !== 'serverStream') return await respond(call, exposure.isDefined(method.name));
@@ -192,8 +191,8 @@ async function callHeaders(
     if (!(thrown instanceof RpcError)) throw thrown;
     // Like a handler, it may pass on the error of a call that it has made.
     if (isPublicReason(thrown.reason)) throw withOrigin(thrown, originOfThrown(thrown));
-    // Here this reason concerns the user, not a certificate.
-    if (thrown.reason !== 'UNAUTHENTICATED') throw thrown;
+    // This reason concerns the user, unless a call has failed with it: then the gateway's certificate was rejected.
+    if (thrown.reason !== 'UNAUTHENTICATED' || originOfThrown(thrown) !== 'handler') throw thrown;
   }
   if (!user) throw new Rejection('UNAUTHENTICATED', 'the request has no valid credentials');
   if (typeof user !== 'string') throw new TypeError(`authenticate must return a string, not a ${typeof user}`);

@@ -36,7 +36,6 @@ export class JobRoutes {
     const [, service, method, token] = PATH.exec(pathname.slice(settings.prefix.length)) ?? [];
     const name = `${service}.${method}`;
     if (!this.names.includes(name) && !this.names.includes(this.exposure.currentName(name))) return undefined;
-    exchange.method = name;
     if (token !== undefined) return this.follow(exchange, name, token, authenticate);
     // A preference that cannot be met is ignored (RFC 7240, section 2). A job stores one JSON message, and the client of a
     // stream could not read a 202.
@@ -94,7 +93,7 @@ export class JobRoutes {
     if (method === 'DELETE') await read().then(() => job.cancel());
     const { id, state, progress, result, error } = await read();
     const form = (value: unknown): unknown => (value === undefined ? undefined : toJsonForm(value));
-    const body = { id, state, progress: form(progress), result: form(result), error: error && shownError(error, name) };
+    const body = { id, state, progress: form(progress), result: form(result), error: error && shownError(error) };
     exchange.release();
     return wholeResponse(exchange, 'application/json', Buffer.from(JSON.stringify(body)));
   }
@@ -135,13 +134,10 @@ function digest(...parts: (string | undefined)[]): string {
   return createHash('sha256').update(JSON.stringify(parts)).digest('base64url').slice(0, 32);
 }
 
-function shownError(
-  { code, message, reason, details, maybeExecuted, failureId, isInternal }: JobError,
-  method: string,
-): unknown {
+function shownError({ code, message, reason, details, maybeExecuted, failureId, isInternal }: JobError): unknown {
   const known = Object.hasOwn(REASONS, reason) ? reason : 'HANDLER_FAILED';
   const error = new RpcError(code, message, { reason: known, details, maybeExecuted, failureId, retryable: false });
-  return errorJson(publicError(isInternal === true ? setOrigin(error, 'cluster') : error, method));
+  return errorJson(publicError(isInternal === true ? setOrigin(error, 'cluster') : error));
 }
 
 const METHOD_NAME = /^\w+(?:\.\w+)+$/;

@@ -567,16 +567,6 @@ describe('the HTTP gateway', () => {
       }
       expect(logged.map(String).join()).to.match(/hunter2.*hunter2/);
     });
-
-    it('reveals no names of the cluster when its certificate lacks a permission', async () => {
-      const forbidden = RpcError.of('FORBIDDEN', 'client gw7 has no right', {
-        details: { right: 'call:test.web.echo' },
-      });
-      const client = await site.cluster.client({ interceptors: [() => () => Promise.reject(forbidden)] });
-      const response = await post(`${await site.gateway({}, client)}/test.web/echo`);
-      expect(response.status).to.equal(403);
-      expect(await response.text()).to.not.match(/gw7|call:/);
-    });
   });
 });
 

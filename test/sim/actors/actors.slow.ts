@@ -308,7 +308,7 @@ describe('actors', () => {
   it('name the command that grants their permissions, and work after it', async () => {
     await start(1, {}, false);
     const error = await failure(at().get());
-    expect(publicError(error, 'cell.get'), 'behind a gateway').to.include({ code: 'INTERNAL' });
+    expect(publicError(error), 'behind a gateway').to.include({ code: 'INTERNAL' });
     expect(error.code).to.equal('FAILED_PRECONDITION');
     expect(error.message).to.include(
       "flotilla access grant 'worker:*' 'read:flotilla/actors/cell/*' 'write:flotilla/actors/cell/*' 'watch:flotilla/actors/cell/*' 'call:cell.*'",

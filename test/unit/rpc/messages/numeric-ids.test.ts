@@ -77,12 +77,12 @@ describe('a Set or Map with many numeric keys', () => {
       deepStrictEqual(received(sent(message, CURRENT)), { ids });
       expect(() => sent(message, EARLIER))
         .to.throw(RpcError, `the input has ${excess} (input.ids`)
-        .that.satisfies((error: RpcError) => publicError(error, undefined).message === `the input has ${excess}`);
+        .that.satisfies((error: RpcError) => publicError(error).message === `the input has ${excess}`);
     }
   });
 
   it('gets its size and the limit from the gateway if it has too many bytes', () => {
-    expect(publicError(tooLarge(5_000, 4_096), undefined).message).to.equal(
+    expect(publicError(tooLarge(5_000, 4_096)).message).to.equal(
       'a message of 5000 bytes is larger than the 4096 bytes allowed',
     );
   });
