@@ -3,7 +3,7 @@ import { ClusterService, type ClusterStatus } from '../../../src/admin/index.js'
 import { pause } from '../../../src/base/index.js';
 import type { Director } from '../../../src/director/index.js';
 import { RegistryService } from '../../../src/registry/index.js';
-import { methodRef } from '../../../src/rpc/index.js';
+import { defineService, implement, methodRef, unary } from '../../../src/rpc/index.js';
 import type { Worker } from '../../../src/worker/index.js';
 import { problemsOf } from '../../support/diagnose.js';
 import { directorAddress, metadataOf, SimulatedCluster } from './simulated-cluster.js';
@@ -104,7 +104,9 @@ describe('the restarts of a worker', () => {
 describe('an ejection', () => {
   it('is the only event that is withheld from a caller that may not administer', async () => {
     const cluster = await EventCluster.start(1);
-    await cluster.startWorker('w1');
+    const Shop = defineService('shop', { pay: unary<null, null>() });
+    const worker = cluster.worker('w1', [implement(Shop, { pay: () => null })]);
+    await cluster.until(() => worker.status().registered);
     const target = { address: directorAddress(1), role: 'director', id: undefined } as const;
     const report = { missing: [], ejected: ['w1'] };
     await cluster.run(
