@@ -142,7 +142,7 @@ export function assembleClient(
     loadShedding: settings.rpc.loadShedding,
     methodCalls: new Map(),
     streamCalls: new Map(),
-    shardOwners: new WeakMap(),
+    shards: new Map(),
     reporter,
     counters: { retries: 0, rescues: 0, hedges: 0, retriesDenied: 0, callsShed: 0 },
     closed: false,
@@ -158,9 +158,7 @@ export function assembleClient(
     env.counters.callsShed += 1;
   };
   // An owner of the former history answers from its former state until it reaches the new directors.
-  const unsubscribe = watcher.directors.onNewHistory(() => {
-    env.shardOwners = new WeakMap();
-  });
+  const unsubscribe = watcher.directors.onNewHistory(() => env.shards.clear());
   const dispose = disposerOf(watcher.directors, options);
   const { interceptors, measure = () => [] } = options;
   return {

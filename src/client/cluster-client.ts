@@ -26,6 +26,7 @@ import {
   type Service,
   type ServiceClient,
   serviceClient,
+  withShard,
   workerOptionError,
 } from '../rpc/index.js';
 import { assembleClient, type ClusterClientDependencies } from './assemble.js';
@@ -35,7 +36,6 @@ import { broadcast, type ServiceScatter, serviceScatter, type WorkerResult } fro
 import { ClusterCall } from './calls/call.js';
 import type { CallEnvironment } from './calls/environment.js';
 import { withNamedWorker } from './calls/named-worker.js';
-import { withShard } from './calls/pickers/owner.js';
 import { resumableStream } from './calls/resumable-stream.js';
 import {
   type Gathering,
@@ -245,30 +245,24 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
 
   unary(method: MethodRef, input: unknown, options?: ClusterCallOptions): Promise<unknown> {
     if (method.definition.isServedByDirectors === true) return this.callDirectors(method, input, options ?? {});
-    const { shardOf } = method.definition;
-    const skipsChain = this.deps.interceptors.length === 0 && !this.isDraining;
-    if (!skipsChain && shardOf === undefined) {
-      return this.invoke({ method, input, options: options ?? {} }) as Promise<unknown>;
-    }
     try {
-      let checked = options === undefined ? undefined : CALL_OPTIONS.read(options);
-      if (shardOf !== undefined) checked = withShard(shardOf, input, checked);
-      if (skipsChain) return this.startUnary(method, input, checked);
-      return this.invoke({ method, input, options: checked ?? {} }) as Promise<unknown>;
+      const sharded = withShard(method, input);
+      if (this.deps.interceptors.length > 0 || this.isDraining) {
+        return this.invoke({ method: sharded, input, options: options ?? {} }) as Promise<unknown>;
+      }
+      return this.startUnary(sharded, input, options === undefined ? undefined : CALL_OPTIONS.read(options));
     } catch (error) {
       return Promise.reject(operationErrorFrom(error));
     }
   }
 
   serverStream(method: MethodRef, input: unknown, options?: ClusterCallOptions): AsyncIterable<unknown> {
-    const { resume, shardOf } = method.definition;
+    const { resume } = method.definition;
     const open = (message: unknown, given: ClusterCallOptions) =>
-      this.invoke({ method, input: message, options: given }) as AsyncIterable<unknown>;
-    if (shardOf === undefined && resume === undefined) return open(input, options ?? {});
+      this.invoke({ method: withShard(method, message), input: message, options: given }) as AsyncIterable<unknown>;
     try {
-      const own = CALL_OPTIONS.read(options);
-      const checked = shardOf === undefined ? own : withShard(shardOf, input, own);
-      if (resume === undefined) return open(input, checked);
+      if (resume === undefined) return open(input, options ?? {});
+      const checked = CALL_OPTIONS.read(options);
       const first = copyInput('serverStream', input);
       const start: ClientInvoke<ClusterCallOptions> = (owned) =>
         resumableStream(this.env, resume, first, owned.options, open);

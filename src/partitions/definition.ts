@@ -36,14 +36,14 @@ export function definePartitioned<const M extends Methods>(
   const partitioning = { count };
   const definitions = Object.entries(defineService(name, methods).methods).map(([method, definition]) => {
     if (definition.batch !== undefined) throw invalid(`${name}.${method} is batched, but a batch would mix partitions`);
-    return [method, { ...definition, partitioning, isServedWhileDraining: true }] as const;
+    return [method, { ...definition, partitioning }] as const;
   });
   const unaryNames = definitions.filter(([, { kind }]) => kind === 'unary').map(([method]) => method);
   const targets = Array.from({ length: count }, (_, partition) => ({ partition }));
   const known = new Map<number, ReadonlyMap<string, MethodRef>>();
   const newRefs = (number: number): ReadonlyMap<string, MethodRef> => {
-    const partition = { number, count };
-    return new Map(definitions.map(([method]) => [method, { ...methodRef<string>(service, method), partition }]));
+    const address = { shard: number, partition: { number, count } };
+    return new Map(definitions.map(([method]) => [method, { ...methodRef<string>(service, method), ...address }]));
   };
   const refsOf = (number: number): ReadonlyMap<string, MethodRef> => known.getOrInsertComputed(number, newRefs);
 

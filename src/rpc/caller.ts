@@ -141,6 +141,8 @@ export interface MethodRef {
   readonly definition: AnyMethod;
   /** Whether no request precedes the messages. `undefined` if the caller knows the method only by name. @internal */
   readonly lacksRequest?: boolean | undefined;
+  /** Set if the caller knows the shard of an actor or the partition whose owner must get the call. @internal */
+  readonly shard?: number | undefined;
   /** Set for the method of one partition. @internal */
   readonly partition?: { readonly number: number; readonly count: number } | undefined;
 }

@@ -149,7 +149,7 @@ export {
   redirectTarget,
   redirectTimeout,
   redirectWaitMs,
-  shardingOf,
+  withShard,
 } from './sharding.js';
 export { CallCarrier, silenceLimitMs, watchAnswer } from './silence.js';
 export {

@@ -104,10 +104,8 @@ export interface MethodDefinition<
    * @internal
    */
   readonly shardOf?: (input: unknown) => number;
-  /** Set if only the owner of a partition accepts a call. Methods that share this object have the same owners. @internal */
+  /** Set if only the owner of a partition accepts a call. @internal */
   readonly partitioning?: { readonly count: number };
-  /** Set if a draining or unready server admits its calls, because no other server could answer them. @internal */
-  readonly isServedWhileDraining?: boolean;
   /** The option of {@link clientStream}. @internal */
   readonly bufferBytesMax?: number;
   /** Set by `withRequest`: the schema of the stream's first message. @internal */

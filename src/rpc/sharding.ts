@@ -4,11 +4,18 @@
  * of the call names, because a stream of inputs has no single message for it.
  */
 import { isRecord, type NodeId, RpcError } from '../base/index.js';
+import type { MethodRef } from './caller.js';
 import type { AnyMethod } from './service.js';
 
-/** What all methods with the same owners share; `undefined` for a method that any worker may serve. */
-export function shardingOf({ shardOf, partitioning }: AnyMethod): object | undefined {
-  return shardOf ?? partitioning;
+/** Whether only one worker can answer a call of the method. That worker therefore admits it even while it is draining or unready. */
+export function isSharded({ shardOf, partitioning }: AnyMethod): boolean {
+  return shardOf !== undefined || partitioning !== undefined;
+}
+
+/** Adds the shard to the method of an actor's call, before the input is encoded. A partition's method has it from the start. */
+export function withShard(method: MethodRef, input: unknown): MethodRef {
+  const { name, definition } = method;
+  return definition.shardOf === undefined ? method : { name, definition, shard: definition.shardOf(input) };
 }
 
 /** Whether a worker has rejected a call because it does not own the shard. */

@@ -48,7 +48,7 @@ export function defineActor<const M extends ActorMethods>(
       throw invalid(`${name}.${method} sets concurrency, but an actor runs one call at a time`);
     const resume = resumes[method] ?? definition.resume;
     const wrapped = { ...(input && { input: keyedSchema(input) }), ...(resume && { resume: keyedResume(resume) }) };
-    return [method, { ...definition, shardOf, isServedWhileDraining: true, ...wrapped }];
+    return [method, { ...definition, shardOf, ...wrapped }];
   });
   const names = Object.keys(methods);
   const type: ActorType<M> = {

@@ -17,7 +17,6 @@ import {
   type MethodRef,
   QueueBudget,
   SLOT_HEADER,
-  shardingOf,
 } from '../../rpc/index.js';
 import type { WorkerRoute } from '../balancing/route.js';
 import { RemoteWorker } from '../workers/remote-worker.js';
@@ -72,7 +71,7 @@ export class CallLoop implements CallView {
     this.input = handler.input;
     this.startedAtMs = startedAtMs;
     this.attempts = new Attempts(env, deadlineOf(options, startedAtMs, defaultTimeoutMs));
-    if (shardingOf(method.definition) !== undefined) this.picker = new OwnerPicker(this);
+    if (method.shard !== undefined) this.picker = new OwnerPicker(this);
     else this.picker = startsQueued(method, options) ? new QueuedPicker(this) : new BalancedPicker(this);
   }
 
@@ -365,9 +364,8 @@ export function pickFirst(
   method: MethodRef,
   options: ClusterCallOptions | undefined,
 ): RemoteWorker | undefined {
-  const sharding = shardingOf(method.definition);
-  if (sharding !== undefined)
-    return isLimited(method.definition) ? undefined : knownOwner(env, sharding, method, options);
+  if (method.shard !== undefined)
+    return isLimited(method.definition) ? undefined : knownOwner(env, method.name, method.shard);
   if (startsQueued(method, options)) return undefined;
   const route = env.router.route(method.name, options?.filter);
   return route.isLimited ? undefined : env.router.pick(route, options);

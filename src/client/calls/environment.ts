@@ -39,11 +39,18 @@ export interface CallEnvironment {
   readonly methodCalls: Map<string, MethodCalls>;
   /** The same for streaming calls. @internal */
   readonly streamCalls: Map<string, MethodCalls>;
-  /** The workers that were last known to own each shard, by the result of `shardingOf` for its methods. */
-  shardOwners: WeakMap<object, (NodeId | undefined)[]>;
+  /** By the name of a method, and by that of its service followed by a dot. The methods of a service share one value. */
+  readonly shards: Map<string, KnownShards>;
   /** Reports failures that only this client can observe to the director. */
   readonly reporter: ClientReporter;
   closed: boolean;
+}
+
+/** What a client has learned about the shards of one service, by their numbers. */
+export interface KnownShards {
+  readonly owners: (NodeId | undefined)[];
+  /** When a call to each partition last had to pause after a redirect. */
+  readonly heldBackAtMs: number[];
 }
 
 export interface CallCounters {

@@ -1,6 +1,6 @@
 /** The call option `worker`. It becomes a condition of the filter, so routes, queues and retries treat it like any other. */
 import type { RpcError } from '../../base/index.js';
-import { type ClusterCallOptions, type MethodRef, shardingOf, workerOptionError } from '../../rpc/index.js';
+import { type ClusterCallOptions, type MethodRef, workerOptionError } from '../../rpc/index.js';
 import { withWorkerId } from '../balancing/filter.js';
 
 /** @throws RpcError `INPUT_INVALID` for a sharded method */
@@ -9,7 +9,7 @@ export function withNamedWorker<Options extends ClusterCallOptions | undefined>(
   options: Options,
 ): Options {
   if (options?.worker === undefined) return options;
-  if (shardingOf(method.definition) !== undefined) throw shardedError(method);
+  if (method.shard !== undefined) throw shardedError(method);
   return { ...options, filter: withWorkerId(options.filter, options.worker) };
 }
 

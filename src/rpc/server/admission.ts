@@ -4,6 +4,7 @@ import { FAIRNESS_HEADER, NO_KEY } from '../fairness-key.js';
 import { expiredError, overloaded } from '../overload/errors.js';
 import { QUEUE_HEADER } from '../queue-budget.js';
 import type { Headers } from '../service.js';
+import { isSharded } from '../sharding.js';
 import { ANY_SLOT, SLOT_HEADER } from '../slot-service.js';
 import { unreadyError } from '../unready.js';
 import type { CallHead } from '../wire/head-reader.js';
@@ -41,7 +42,7 @@ export function admit(
   }
   // A drain lets the worker's own client finish running work. Its queued calls need the slot exchange.
   const isOwnWork = calls.isOwn && (isNested || !served.isWork || server.hasBackgroundWork === true);
-  const isLate = server.draining && served.definition.isServedWhileDraining !== true;
+  const isLate = server.draining && !isSharded(served.definition);
   if (isLate && !isOwnWork) {
     server.counters.refusedDraining++;
     throw RpcError.of('DRAINING', `${server.identity.id} is draining`);
@@ -78,7 +79,7 @@ export function admit(
 /** @throws RpcError `DRAINING` when the worker is not ready; the rejection is counted */
 export function requireReady(calls: ConnectionCalls, { isInternal, definition }: ServedMethod): void {
   const { unready, counters } = calls.server;
-  if (unready === undefined || isInternal || definition.isServedWhileDraining) return;
+  if (unready === undefined || isInternal || isSharded(definition)) return;
   counters.refusedUnready++;
   throw unreadyError(unready);
 }

@@ -23,6 +23,7 @@ import {
   serviceClient,
   withMessages,
   withPropagatedHeaders,
+  withShard,
 } from '../../rpc/index.js';
 import { systemClock } from '../../system/index.js';
 import type { CallChannel } from './call-channel.js';
@@ -134,10 +135,11 @@ function threadClient(
   // The methods of a proxy are bound to it.
   const { unary, serverStream, clientStream, bidiStream, callWorker, callAllWorkers, gather } = client;
   const caller: Caller<ClusterCallOptions> = {
-    unary: async (method, input, options) => await unary(withoutSchemas(method), input, withoutCopy(options)),
+    unary: async (method, input, options) =>
+      await unary(withoutSchemas(withShard(method, input)), input, withoutCopy(options)),
     serverStream: (method, input, options = {}) =>
       replies(lifetime, { method, input, options }, (owned) =>
-        serverStream(withoutSchemas(method), input, withoutCopy(owned.options)),
+        serverStream(withoutSchemas(withShard(method, input)), input, withoutCopy(owned.options)),
       ),
     clientStream: async (method, input, options = {}) =>
       await ownStream(
@@ -173,8 +175,8 @@ function withoutCopy(given: ClusterCallOptions | undefined): ClusterCallOptions 
   return { ...options, signal, headers: withPropagatedHeaders(context, options.headers) };
 }
 
-/** The functions of an actor method cannot be passed either, so its calls find their owner like calls by name. */
-function withoutSchemas({ name, definition: given, lacksRequest, partition }: MethodRef): MethodRef {
+/** The functions of an actor method cannot be passed either, so the shard of its call has to be known by now. */
+function withoutSchemas({ definition: given, ...method }: MethodRef): MethodRef {
   const {
     input: _input,
     output: _output,
@@ -184,7 +186,7 @@ function withoutSchemas({ name, definition: given, lacksRequest, partition }: Me
     declaredErrors: _errors,
     ...definition
   } = given as MethodRef['definition'] & Partial<MethodErrors>;
-  return { name, definition, lacksRequest, partition };
+  return { ...method, definition };
 }
 
 /** Makes the call immediately, so that its input is captured. An error surfaces when the replies are read. */

@@ -1,18 +1,10 @@
 import { backoffMs, type NodeId, type RpcError } from '../../../base/index.js';
-import {
-  type AnyMethod,
-  type ClusterCallOptions,
-  type MethodRef,
-  redirectTarget,
-  redirectTimeout,
-  redirectWaitMs,
-  shardingOf,
-} from '../../../rpc/index.js';
+import { type MethodRef, redirectTarget, redirectTimeout, redirectWaitMs } from '../../../rpc/index.js';
 import { noWorker } from '../../balancing/no-worker.js';
 import type { WorkerRoute } from '../../balancing/route.js';
 import { USABILITY } from '../../balancing/strategy.js';
 import type { RemoteWorker } from '../../workers/remote-worker.js';
-import type { CallEnvironment } from '../environment.js';
+import type { CallEnvironment, KnownShards } from '../environment.js';
 import { type Wait, waitTimeout } from '../waiting-calls.js';
 import { OwnerSlot } from './owner-slot.js';
 import { type CallView, Picker, type Step } from './picker.js';
@@ -24,10 +16,7 @@ import { needsSlot } from './queued.js';
  */
 export class OwnerPicker extends Picker {
   readonly mode = 'owner';
-  /** The owners by shard. */
-  private readonly owners: (NodeId | undefined)[];
-  /** When a call to each partition last had to pause after a redirect. */
-  private readonly heldBackAtMs: number[];
+  private readonly known: KnownShards;
   private readonly shard: number;
   /** When the search for the owner ends. */
   private endMs: number;
@@ -42,10 +31,8 @@ export class OwnerPicker extends Picker {
 
   constructor(call: CallView) {
     super(call);
-    const sharding = shardingOf(call.method.definition);
-    this.owners = sharding === undefined ? [] : call.env.shardOwners.getOrInsert(sharding, []);
-    this.heldBackAtMs = HELD_BACK_AT_MS.getOrInsert(this.owners, []);
-    this.shard = shardOfCall(call.method, call.options);
+    this.known = knownShards(call.env, call.method);
+    this.shard = call.method.shard ?? 0;
     this.endMs = endOfSearch(call);
   }
 
@@ -55,12 +42,12 @@ export class OwnerPicker extends Picker {
     if (pause !== undefined) return pause;
     const worker = this.pickWorker(route);
     if (worker !== undefined) {
-      this.owners[this.shard] = worker.record.id;
+      this.known.owners[this.shard] = worker.record.id;
       return this.withSlot(worker);
     }
     const error = noWorker(route, env.router.known, env.watcher?.lastError);
     // If any worker has served these shards, a lack of workers is treated as a deployment, not a wrong name.
-    const waits = this.owners.length > 0 || route.workers.length > 0 || options?.waitForReady === true;
+    const waits = this.known.owners.length > 0 || route.workers.length > 0 || options?.waitForReady === true;
     return waits && error.retryable ? this.backOff(error) : error;
   }
 
@@ -70,13 +57,13 @@ export class OwnerPicker extends Picker {
     const waitMs = redirectWaitMs(error);
     if (waitMs !== undefined) this.endMs = Math.min(call.deadlineMs, endOfSearch(call) + waitMs);
     this.target = redirectTarget(error);
-    this.owners[this.shard] = this.target;
+    this.known.owners[this.shard] = this.target;
     this.misses += 1;
     const owner = this.misses <= 2 && call.env.clock.nowMs() < this.endMs ? this.usableOwner() : undefined;
     if (owner !== undefined) return this.withSlot(owner);
     if (error.reason === 'PARTITION_MOVED') {
       this.heldBackBy = error;
-      this.heldBackAtMs[this.shard] = call.env.clock.nowMs();
+      this.known.heldBackAtMs[this.shard] = call.env.clock.nowMs();
     }
     return this.pause(error, () => this.timeoutError(error)) ?? this.timeoutError(error);
   }
@@ -113,7 +100,7 @@ export class OwnerPicker extends Picker {
    */
   private skipAttempt(): Step | undefined {
     const { heldBackBy } = this;
-    const agoMs = this.call.env.clock.nowMs() - (this.heldBackAtMs[this.shard] ?? 0);
+    const agoMs = this.call.env.clock.nowMs() - (this.known.heldBackAtMs[this.shard] ?? 0);
     if (heldBackBy === undefined || agoMs >= QUIET_MS) return undefined;
     this.misses += 1;
     return this.pause(heldBackBy, () => this.timeoutError(heldBackBy));
@@ -158,7 +145,7 @@ export class OwnerPicker extends Picker {
     const { env, method } = this.call;
     const target = env.workers.get(this.target);
     const isLingering = target?.standing.isDraining === true && target !== this.avoided;
-    const owner = isLingering ? target : env.workers.get(this.owners[this.shard]);
+    const owner = isLingering ? target : env.workers.get(this.known.owners[this.shard]);
     if (owner === undefined || !owner.record.methods.some(({ name }) => name === method.name)) return undefined;
     // The call waits for the handshake. Nothing else would keep the connection open until its next attempt.
     const isUntried = owner.connection === 'idle' || owner.isDialing;
@@ -168,31 +155,21 @@ export class OwnerPicker extends Picker {
   }
 }
 
-/** Adds the shard of an input to the options of its call, before the input is encoded. May modify the options. */
-export function withShard(shardOf: ShardOf, input: unknown, options: ClusterCallOptions | undefined): ShardedOptions {
-  const shard = shardOf(input);
-  return options === undefined ? { shard } : Object.assign(options, { shard });
-}
-
-/** The worker that was last known to own the shard of a call, if it can get the call immediately. */
+/** The worker that was last known to own a shard of a method, if it can get a call immediately. */
 export function knownOwner(
-  { workers, shardOwners }: CallEnvironment,
-  sharding: object,
-  method: MethodRef,
-  options: ShardedOptions | undefined,
+  { workers, shards }: CallEnvironment,
+  method: string,
+  shard: number,
 ): RemoteWorker | undefined {
-  const owner = workers.get(shardOwners.get(sharding)?.[shardOfCall(method, options)]);
+  const owner = workers.get(shards.get(method)?.owners[shard]);
   return owner !== undefined && isReachable(owner) ? owner : undefined;
 }
 
-type ShardOf = NonNullable<AnyMethod['shardOf']>;
-
-interface ShardedOptions extends ClusterCallOptions {
-  readonly shard?: number;
-}
-
-function shardOfCall({ partition }: MethodRef, options: ShardedOptions | undefined): number {
-  return partition?.number ?? options?.shard ?? 0;
+/** Goes by names, because each call of a pooled handler has a new copy of its definition. A call by name has no shard to remember. */
+function knownShards({ shards }: CallEnvironment, { name, shard }: MethodRef): KnownShards {
+  const empty = { owners: [], heldBackAtMs: [] };
+  if (shard === undefined) return empty;
+  return shards.getOrInsert(name, shards.getOrInsert(name.slice(0, name.lastIndexOf('.') + 1), empty));
 }
 
 function endOfSearch({ env, deadlineMs }: CallView): number {
@@ -211,5 +188,3 @@ function isResponsive({ standing, connection }: RemoteWorker): boolean {
 const BACKOFF = { baseMs: 2, maxMs: 200 };
 /** How long the rejection of one call stands for the other waiting calls of its partition. */
 const QUIET_MS = 20;
-/** By a client's list of owners. */
-const HELD_BACK_AT_MS = new WeakMap<object, number[]>();
