@@ -18,7 +18,7 @@ import { DeadlockDetector } from './deadlocks.js';
 import { type KeyedInput, shardOfKey } from './definition/index.js';
 import { Mailboxes } from './mailboxes.js';
 import { meets } from './needs.js';
-import { HANDOVER_MS, isOwnWork, type ShardHost } from './shard.js';
+import { HANDOVER_MS, type ShardHost } from './shard.js';
 import { ShardMembership } from './shard-membership.js';
 import { StreamDurations } from './stream-durations.js';
 import { subscribe } from './subscription.js';
@@ -34,12 +34,6 @@ export class ActorHost extends ShardAttachment<ShardMembership, ActorSettings> i
   yieldedAtMs = 0;
   sweeps = 0;
   readonly active = new ActiveActors();
-  /** Aborted when no call of this worker can need an actor any more. */
-  private readonly callsEnded = new AbortController();
-  /** During a drain, when its streams are cut. */
-  private leavesAtMs: number | undefined;
-  /** Set while a draining worker has a membership only to borrow shards. */
-  private borrowing: Promise<void> | undefined;
   /** The methods that {@link onCopied} has warned about. */
   private readonly costlyMethods = new Set<string>();
   private timer: Timer | undefined;
@@ -71,20 +65,11 @@ export class ActorHost extends ShardAttachment<ShardMembership, ActorSettings> i
   }
 
   /** Does not wait for lingering shards: the server waits for their streams, and admits their calls meanwhile. */
-  async drain(timeoutMs: number): Promise<void> {
-    const { membership } = this;
-    this.stopping.abort();
+  override drain(timeoutMs: number): Promise<void> {
+    // Replaces the deadlines of shards that already linger.
+    for (const shard of this.membership?.shards ?? []) shard?.stay();
     // The end of a drain is reserved for releasing the last shards, so that no call is on its way when the worker closes.
-    const graceMs = timeoutMs - Math.min(timeoutMs / 20, HANDOVER_MS);
-    this.leavesAtMs = this.worker.clock.nowMs() + graceMs;
-    if (membership === undefined) return;
-    membership.leave(graceMs);
-    await Promise.race([this.released, membership.handedOver.promise]);
-  }
-
-  onCallsEnded(): void {
-    this.callsEnded.abort();
-    this.membership?.stopBorrowing();
+    return super.drain(timeoutMs - Math.min(timeoutMs / 20, HANDOVER_MS));
   }
 
   onCopied({ name }: ActorMethod, objectCount: number): void {
@@ -97,7 +82,6 @@ export class ActorHost extends ShardAttachment<ShardMembership, ActorSettings> i
   }
 
   override close(): Promise<void> {
-    this.callsEnded.abort();
     this.timer?.cancel();
     return super.close();
   }
@@ -112,8 +96,8 @@ export class ActorHost extends ShardAttachment<ShardMembership, ActorSettings> i
     if (typeof key !== 'string') throw badKey(context);
     const number = shardOfKey(key);
     const shard = this.membership?.shards[number];
-    if (shard?.accepts(key, context, holdingMethod) !== true) {
-      if (isOwnWork(context)) this.borrow(number);
+    if (this.haveCallsEnded || shard?.accepts(key, context, holdingMethod) !== true) {
+      this.borrow(number, context);
       throw this.redirection(number, context);
     }
     const active = shard.actors.get(key);
@@ -131,33 +115,6 @@ export class ActorHost extends ShardAttachment<ShardMembership, ActorSettings> i
       throw asRejection(RpcError.of('OVERLOADED', `the worker has ${actorsMax} active actors of ${name} (actorsMax)`));
     }
     return shard.activate(key, fingerprint);
-  }
-
-  /** On the last worker, or if all drain together, nobody else would take a shard that an in-flight call needs. */
-  private borrow(shard: number): void {
-    const { leavesAtMs, membership } = this;
-    if (leavesAtMs === undefined || this.callsEnded.signal.aborted) return;
-    if (membership !== undefined) {
-      membership.borrow(shard);
-      return;
-    }
-    // The call is retried, and so asks again if this fails.
-    this.borrowing ??= this.rejoinToBorrow(shard, leavesAtMs)
-      .catch((error: unknown) => (this.callsEnded.signal.aborted ? undefined : this.report(error)))
-      .finally(() => {
-        this.borrowing = undefined;
-      });
-  }
-
-  /** A draining worker needs a shard after its handover. */
-  private async rejoinToBorrow(shard: number, leavesAtMs: number): Promise<void> {
-    const { signal } = this.callsEnded;
-    const { metadata } = await this.worker.client();
-    if ((await metadata.count({ prefix: `${this.settings.prefix}owners/members/` }, { signal })) > 0) return;
-    await this.runMembership(signal, (membership) => {
-      membership.leave(leavesAtMs - this.worker.clock.nowMs());
-      membership.borrow(shard);
-    });
   }
 
   private redirection(shard: number, context: CallContext): RpcError {

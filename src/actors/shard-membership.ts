@@ -6,24 +6,16 @@ import { Shard, type ShardHost } from './shard.js';
 import { type ActorStore, metadataStore } from './store.js';
 
 /**
- * Decides which shards of an actor type a worker keeps. An unready worker keeps those with active actors.
- *
- * A draining worker hands all its shards over. If no member is left to take them, it borrows those that its own calls need: it
- * claims each for a moment, without being a member.
+ * Decides which shards of an actor type a worker keeps. An unready worker keeps those with active actors. A draining worker hands
+ * all its shards over, and keeps a borrowed one only for a moment.
  */
 export class ShardMembership extends Membership<Shard, ActorFields> {
   readonly store: ActorStore;
-  /** Resolves after {@link leave}, when only lingering and borrowed shards are left. */
-  readonly handedOver = Promise.withResolvers<void>();
   private readonly host: ShardHost;
   /** The needs that have yet to be written, by shard. */
   private readonly unwritten = new Map<number, ShardNeed>();
   /** When the claim on each shard last changed, as far as this worker has seen. */
   private readonly claimedAtMs: number[];
-  /** The shards to borrow as soon as they are free. */
-  private readonly wanted = new Set<number>();
-  /** When the streams of a draining worker are cut. */
-  private leavesAtMs: number | undefined;
   private hasSurplus = false;
 
   constructor(host: ShardHost, metadata: Metadata, lease: MetadataLease) {
@@ -55,33 +47,8 @@ export class ShardMembership extends Membership<Shard, ActorFields> {
     if ([...this.owners.members.keys()].some((member) => member !== this.lease.id)) shard.close();
   }
 
-  /** Hands all shards over. Streams that cannot resume get `graceMs`. */
-  leave(graceMs: number): void {
-    this.leavesAtMs = this.worker.clock.nowMs() + graceMs;
-    // Replaces the deadlines of shards that already linger.
-    for (const shard of this.shards) shard?.stay();
-    this.wake();
-  }
-
-  /** After {@link leave}, claims a shard for a moment, unless there is a member to take it. */
-  borrow(shard: number): void {
-    this.wanted.add(shard);
-    this.wake();
-  }
-
-  /** Lets the borrowed shards accept no more calls. */
-  stopBorrowing(): void {
-    this.wanted.clear();
-    for (const shard of this.shards) if (shard?.isBorrowed === true) shard.close();
-    this.wake();
-  }
-
   onMovable(): void {
     if (this.hasSurplus) this.wake();
-  }
-
-  protected get isLeaving(): boolean {
-    return this.leavesAtMs !== undefined;
   }
 
   protected fieldsOf(kind: 'member' | 'claim'): ActorFields {
@@ -93,7 +60,7 @@ export class ShardMembership extends Membership<Shard, ActorFields> {
     this.claimedAtMs[number] = this.worker.clock.nowMs();
     if (token === undefined) return undefined;
     const shard = new Shard(this.host, this, number, token);
-    if (this.wanted.delete(number)) this.keepBriefly(shard);
+    if (this.wanted.has(number)) this.keepBriefly(shard);
     return shard;
   }
 
@@ -103,10 +70,7 @@ export class ShardMembership extends Membership<Shard, ActorFields> {
     const isWithdrawn = !this.isLeaving && (this.isUnready || !this.hasJoined);
     const plans = isWithdrawn ? [] : groupsOf(this.owners).map((group) => this.divide(group));
     if (this.isUnready) this.offerEmptyShards();
-    return {
-      claims: [...plans.flatMap(({ claims }) => claims), ...this.shardsToBorrow()],
-      isSettled: plans.every(({ isSettled }) => isSettled),
-    };
+    return { claims: plans.flatMap(({ claims }) => claims), isSettled: plans.every(({ isSettled }) => isSettled) };
   }
 
   /** If a need is not written, the calls that wait for it ask again. */
@@ -116,11 +80,8 @@ export class ShardMembership extends Membership<Shard, ActorFields> {
     return notes;
   }
 
-  protected hasLeft(): boolean {
-    const claimed = this.shards.filter((shard) => shard !== undefined);
-    if (this.wanted.size === 0 && claimed.every(({ isReleased }) => isReleased)) return true;
-    if (claimed.every(({ isLingering, isBorrowed }) => isLingering || isBorrowed)) this.handedOver.resolve();
-    return false;
+  protected outlastsHandover({ isLingering, isBorrowed }: Shard): boolean {
+    return isLingering || isBorrowed;
   }
 
   /** The time is limited, so that the calls of other workers cannot prolong the drain. */
@@ -133,22 +94,16 @@ export class ShardMembership extends Membership<Shard, ActorFields> {
     this.worker.clock.setTimer(BORROWED_MS, giveBack, { unref: true });
   }
 
-  private shardsToBorrow(): number[] {
-    if (this.owners.members.size > 0) this.wanted.clear();
-    return [...this.wanted].filter((shard) => !this.owners.claims.has(shard));
-  }
-
   private offerEmptyShards(): void {
     for (const shard of this.shards) if (shard?.isOpen === true && shard.actors.size === 0) this.offer(shard);
   }
 
   /** Gives up this worker's surplus in a group, and returns the shards that it should claim there. */
   private divide({ members, shards }: ShardGroup): Plan {
-    const { settings, worker } = this.host;
+    const { settings, worker, drainEndMs } = this.host;
     const own = shards.flatMap((number) => this.shards[number] ?? []).filter(({ isOpen }) => isOpen);
     if (this.isLeaving || !members.includes(this.lease.id)) {
-      const { leavesAtMs } = this;
-      const graceMs = leavesAtMs === undefined ? settings.handlerTimeoutMs : leavesAtMs - worker.clock.nowMs();
+      const graceMs = drainEndMs === undefined ? settings.handlerTimeoutMs : drainEndMs - worker.clock.nowMs();
       for (const shard of own) if (!shard.isBorrowed) shard.leave(Math.max(0, graceMs));
       return { claims: [], isSettled: true };
     }

@@ -1,6 +1,7 @@
 import type { Timer } from '../base/index.js';
 import { CHAIN_HEADER } from '../client/index.js';
 import { type CallContext, callOf, unobserved } from '../rpc/index.js';
+import type { MembershipHost } from '../shards/index.js';
 import { Activation, type ActivationHost, type ActivationShard } from './activation.js';
 import type { ActiveActors } from './active-actors.js';
 import type { ActorMethod } from './api.js';
@@ -8,7 +9,7 @@ import type { ShardNeed } from './needs.js';
 import type { ActorStore } from './store.js';
 import type { HoldingStream } from './stream-durations.js';
 
-export interface ShardHost extends ActivationHost {
+export interface ShardHost extends ActivationHost, Pick<MembershipHost, 'drainEndMs'> {
   /** The active actors of all shards. */
   readonly active: ActiveActors;
 }
@@ -241,14 +242,9 @@ export class Shard implements ActivationShard {
   }
 }
 
-/** Whether the worker has made the call itself, for work that its drain lets finish. */
-export function isOwnWork(context: CallContext): boolean {
-  return callOf(context)?.isOwnWork === true;
-}
-
 /** A stream of another worker could hold the shard until the drain times out. If that worker drains too, it borrows the shard next. */
 function mayUseBorrowedShard(context: CallContext, holdingMethod: ActorMethod | undefined): boolean {
-  return holdingMethod === undefined ? unobserved(context.peer).role === 'worker' : isOwnWork(context);
+  return holdingMethod === undefined ? unobserved(context.peer).role === 'worker' : callOf(context)?.isOwnWork === true;
 }
 
 /** Longer than a client's maximum backoff. */

@@ -22,10 +22,10 @@ export class PartitionHost extends ShardAttachment<PartitionMembership, Partitio
   /** A worker that lacks its permissions cannot read the count. It starts, and tells its callers what to grant. */
   readonly verified = Promise.race([this.countChecked.promise, this.settled.promise]);
   readonly endings = new Map<number, Promise<void>>();
+  isHurried = false;
   /** Unknown until the worker has read it. */
   private clusterCount: number | undefined;
   private drainTimers: readonly Timer[] = [];
-  private drainEndMs = 0;
 
   constructor(
     worker: WorkerHost,
@@ -76,27 +76,29 @@ export class PartitionHost extends ShardAttachment<PartitionMembership, Partitio
   }
 
   /** The partitions move a few at a time for half of the timeout. Its end is reserved for `close`. */
-  async drain(timeoutMs: number): Promise<void> {
-    const { membership, worker } = this;
-    this.stopping.abort();
-    this.drainEndMs = worker.clock.nowMs() + timeoutMs;
-    if (membership === undefined) return;
+  override drain(timeoutMs: number): Promise<void> {
+    const { clock } = this.worker;
+    const hurry = (): void => {
+      this.isHurried = true;
+      this.membership?.wake();
+    };
     const stopStreams = (): void => {
-      for (const partition of membership.partitions) partition.stopStreams();
+      for (const partition of this.membership?.partitions ?? []) partition.stopStreams();
     };
     this.drainTimers = [
-      worker.clock.setTimer(timeoutMs / 2, () => membership.hurry(this.drainEndMs), { unref: true }),
-      worker.clock.setTimer(timeoutMs * STREAMS_SHARE, stopStreams, { unref: true }),
+      clock.setTimer(timeoutMs / 2, hurry, { unref: true }),
+      clock.setTimer(timeoutMs * STREAMS_SHARE, stopStreams, { unref: true }),
     ];
-    membership.leave();
-    await Promise.race([this.released, membership.handedOver.promise]);
+    return super.drain(timeoutMs);
   }
 
   override async close(): Promise<void> {
     const { clock } = this.worker;
     this.stopping.abort();
     for (const timer of this.drainTimers) timer.cancel();
-    this.membership?.leave();
+    // Otherwise the worker would claim its partitions again.
+    this.drainEndMs ??= clock.nowMs();
+    this.membership?.wake();
     for (const partition of this.membership?.partitions ?? []) partition.close('its worker is closing');
     const waitMs = Math.max(this.drainEndMs - clock.nowMs(), CLOSE_MS);
     await waitAtMost(clock, waitMs, Promise.all(this.endings.values()));
@@ -114,8 +116,9 @@ export class PartitionHost extends ShardAttachment<PartitionMembership, Partitio
     const partition = address?.count === this.settings.count ? membership?.shards[address.number] : undefined;
     // The last worker keeps its partitions only for the calls that draining workers still have to finish.
     const isServed = membership?.isLast !== true || unobserved(context.peer).role === 'worker';
-    const isOpenHere = partition?.opened !== undefined && partition.isHeld;
+    const isOpenHere = !this.haveCallsEnded && partition?.opened !== undefined && partition.isHeld;
     if (isServed && isOpenHere && partition.calls.accepts(call, membership?.isHandingOver === true)) return partition;
+    if (address?.count === this.settings.count && address.number < address.count) this.borrow(address.number, context);
     throw asRejection(this.rejectionOf(context.method, address));
   }
 

@@ -1,12 +1,14 @@
 import type { ClusterClient } from '../client/index.js';
 import type { MetadataLease } from '../metadata/index.js';
-import { Membership, Owners, type OwnersWrite, type Plan } from '../shards/index.js';
+import { Membership, type MembershipHost, Owners, type OwnersWrite, type Plan } from '../shards/index.js';
 import { Partition, type PartitionHolder, type PartitionHome } from './partition.js';
 import { planPartitions } from './plan.js';
 import { type PartitionFields, stateName } from './states.js';
 import { agreeOnCount } from './stored-count.js';
 
-export interface MembershipHome extends PartitionHome {
+export interface MembershipHome extends PartitionHome, Pick<MembershipHost, 'drainEndMs'> {
+  /** Set late in a drain, when the remaining partitions move all together. */
+  readonly isHurried: boolean;
   /** @throws FlotillaError `SERVICE_INVALID` if the worker has another count */
   requireCount(clusterCount: number): void;
 }
@@ -17,11 +19,6 @@ export interface MembershipHome extends PartitionHome {
  */
 export class PartitionMembership extends Membership<Partition, PartitionFields> implements PartitionHolder {
   readonly client: ClusterClient;
-  /** Resolves after {@link leave}, when the worker has no partition that another could take. */
-  readonly handedOver = Promise.withResolvers<void>();
-  protected isLeaving = false;
-  /** Set when the partitions move all together, and have to be gone by that time. */
-  private endMs: number | undefined;
   private readonly home: MembershipHome;
 
   constructor(home: MembershipHome, client: ClusterClient, lease: MetadataLease) {
@@ -53,17 +50,6 @@ export class PartitionMembership extends Membership<Partition, PartitionFields> 
     this.home.requireCount(other?.count ?? (await agreeOnCount(this.metadata, settings, signal)));
   }
 
-  leave(): void {
-    this.isLeaving = true;
-    this.wake();
-  }
-
-  /** After {@link leave}, moves the remaining partitions without further delay, so that they are gone at `endMs`. */
-  hurry(endMs: number): void {
-    this.endMs = endMs;
-    this.wake();
-  }
-
   protected fieldsOf(): PartitionFields {
     return { count: this.home.settings.count };
   }
@@ -74,7 +60,7 @@ export class PartitionMembership extends Membership<Partition, PartitionFields> 
 
   protected plan(): Plan {
     const plan = planPartitions(this.lease.id, this.owners);
-    const endMs = this.isLast ? undefined : this.endMs;
+    const endMs = this.home.isHurried && !this.isLast ? this.home.drainEndMs : undefined;
     for (const partition of this.partitions) {
       if (endMs !== undefined || plan.moves.includes(partition.number)) partition.leave(endMs);
       else partition.calls.stay();
@@ -93,9 +79,12 @@ export class PartitionMembership extends Membership<Partition, PartitionFields> 
     return writes;
   }
 
-  protected hasLeft(): boolean {
-    if (this.isLast) this.handedOver.resolve();
-    return this.partitions.every(({ isReleased }) => isReleased);
+  protected outlastsHandover(): boolean {
+    return this.isLast;
+  }
+
+  protected override shardsToBorrow(): number[] {
+    return super.shardsToBorrow().filter((number) => this.home.failures.byPartition.get(number)?.mayRetry !== false);
   }
 
   private wantedNotes(): Map<string, PartitionFields> {

@@ -30,36 +30,44 @@ export interface OwnersWrite<Fields> {
   readonly fields: Fields | undefined;
 }
 
+/** What the memberships of one service on one worker share. */
+export interface MembershipHost {
+  readonly worker: WorkerHost;
+  readonly settings: ShardSettings;
+  /** Set in a drain: when the worker's shards have to be gone. */
+  readonly drainEndMs: number | undefined;
+}
+
 /**
  * A worker's part in the ownership of a service's shards, for the lifetime of one lease. It watches the members and the claims,
  * and claims and releases shards as its subclass plans. Ownership is derived only from the watch, so a write with an unknown
  * outcome needs no special handling.
  *
  * A draining or unready worker withdraws its member key, so that the others divide the shards. It keeps each claim until the
- * shard is released.
+ * shard is released. If no member is left, a draining worker borrows the shards that its own calls need: it claims them without
+ * being a member.
  */
 export abstract class Membership<Shard extends OwnedShard = OwnedShard, Fields extends object = object> {
   /** The shards that this worker has claimed, by number. */
   readonly shards: (Shard | undefined)[];
   readonly lease: MetadataLease;
   readonly owners: Owners<Fields>;
+  /** Resolves in a drain when no shard is left that another worker could take now, and when the membership ends. */
+  readonly handedOver = Promise.withResolvers<void>();
+  /** The shards to borrow as soon as they are free. */
+  readonly wanted = new Set<number>();
   protected readonly worker: WorkerHost;
   protected readonly metadata: Metadata;
   private readonly ended = new AbortController();
-  private readonly settings: ShardSettings;
+  private readonly attachment: MembershipHost;
   /** The keys of workers that did not respond. One that was only paused writes new keys, and keeps those. */
   private readonly evicted = new WeakSet<OwnerRecord>();
   private changed = Promise.withResolvers<void>();
   private writtenRevision = 0;
 
-  constructor(
-    { worker, settings }: { readonly worker: WorkerHost; readonly settings: ShardSettings },
-    metadata: Metadata,
-    lease: MetadataLease,
-    owners: Owners<Fields>,
-  ) {
-    this.worker = worker;
-    this.settings = settings;
+  constructor(attachment: MembershipHost, metadata: Metadata, lease: MetadataLease, owners: Owners<Fields>) {
+    this.attachment = attachment;
+    this.worker = attachment.worker;
     this.metadata = metadata;
     this.lease = lease;
     this.owners = owners;
@@ -77,7 +85,7 @@ export abstract class Membership<Shard extends OwnedShard = OwnedShard, Fields e
   }
 
   /**
-   * Runs until the lease is lost, {@link end} is called, or the worker has left.
+   * Runs until the lease is lost or {@link end} is called.
    *
    * @param onSettled called whenever all members have their shares
    */
@@ -97,8 +105,9 @@ export abstract class Membership<Shard extends OwnedShard = OwnedShard, Fields e
   /** Stops answering immediately. Only after this may the lease be revoked. */
   end(): void {
     this.ended.abort();
-    const stopped = `its worker has stopped serving ${this.settings.subject}`;
+    const stopped = `its worker has stopped serving ${this.attachment.settings.subject}`;
     for (const shard of this.shards) shard?.drop(this.lease.isHeld ? stopped : 'its worker could not renew its lease');
+    this.handedOver.resolve();
     this.wake();
   }
 
@@ -112,7 +121,15 @@ export abstract class Membership<Shard extends OwnedShard = OwnedShard, Fields e
   }
 
   /** Whether the worker is draining. */
-  protected abstract get isLeaving(): boolean;
+  protected get isLeaving(): boolean {
+    return this.attachment.drainEndMs !== undefined;
+  }
+
+  /** The wanted shards that this worker may claim now. */
+  protected shardsToBorrow(): number[] {
+    if (this.owners.members.size > 0) this.wanted.clear();
+    return [...this.wanted].filter((shard) => !this.owners.claims.has(shard));
+  }
 
   /** What this worker adds to its member key or to a claim. */
   protected abstract fieldsOf(kind: 'member' | 'claim'): Fields;
@@ -126,8 +143,8 @@ export abstract class Membership<Shard extends OwnedShard = OwnedShard, Fields e
   /** The notes that have yet to be written. */
   protected abstract pendingNotes(): readonly OwnersWrite<Fields>[];
 
-  /** Called after each plan of a draining worker. Returns whether its membership may end. */
-  protected abstract hasLeft(): boolean;
+  /** Whether a draining worker keeps a shard until its calls have ended, so that the handover does not wait for it. */
+  protected abstract outlastsHandover(shard: Shard): boolean;
 
   /** A lease that allows for a debugger would block the shards for minutes after each restart of a worker. */
   private async evictDeadWorkers(): Promise<void> {
@@ -172,14 +189,16 @@ export abstract class Membership<Shard extends OwnedShard = OwnedShard, Fields e
     if (number === undefined) return;
     this.shards[number]?.drop('its shard has lost its claim');
     this.shards[number] = this.onClaim(number, entry?.lease === this.lease.id ? entry.modRevision : undefined);
+    if (this.shards[number] !== undefined) this.wanted.delete(number);
   }
 
   private async balance(onSettled: () => void): Promise<void> {
     const { signal } = this.ended;
+    const isDone = (shard: Shard | undefined): boolean => !shard || shard.isReleased || this.outlastsHandover(shard);
     while (!signal.aborted) {
       this.changed = Promise.withResolvers();
       const transaction = this.owners.revision < this.writtenRevision ? undefined : this.nextStep(onSettled);
-      if (this.isLeaving && this.hasLeft()) return;
+      if (this.isLeaving && this.shards.every(isDone)) this.handedOver.resolve();
       try {
         const result = transaction && (await this.metadata.txn(transaction, WRITE));
         if (result?.succeeded === true) this.writtenRevision = result.revision;
@@ -196,7 +215,13 @@ export abstract class Membership<Shard extends OwnedShard = OwnedShard, Fields e
   private nextStep(onSettled: () => void): Transaction | undefined {
     const { claims, isSettled } = this.plan();
     if ((this.hasJoined || this.isUnready) && isSettled) onSettled();
-    return this.writeMember() ?? this.deleteStale() ?? this.writeNotes() ?? this.release() ?? this.claim(claims);
+    return (
+      this.writeMember() ??
+      this.deleteStale() ??
+      this.writeNotes() ??
+      this.release() ??
+      this.claim([...claims, ...this.shardsToBorrow()])
+    );
   }
 
   private writeMember(): Transaction | undefined {
@@ -253,7 +278,7 @@ export abstract class Membership<Shard extends OwnedShard = OwnedShard, Fields e
 
   private put(key: string, fields: Fields): NonNullable<Transaction['do']>[number] {
     const { id, instance } = this.worker;
-    const { isEvictable } = this.settings;
+    const { isEvictable } = this.attachment.settings;
     const json = { format: OWNERS_FORMAT, worker: id, instance, ...(isEvictable && { isEvictable }), ...fields };
     return { put: key, value: { json }, lease: this.lease.id };
   }

@@ -9,7 +9,7 @@ import {
 } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
 import type { MetadataLease } from '../metadata/index.js';
-import { asRejection, type UntypedHandler } from '../rpc/index.js';
+import { asRejection, type CallContext, callOf, type UntypedHandler } from '../rpc/index.js';
 import { type Attachment, grantCommand, type WorkerHost } from '../worker/index.js';
 import type { Membership } from './membership.js';
 import type { ShardSettings } from './settings.js';
@@ -28,11 +28,14 @@ export abstract class ShardAttachment<Own extends Membership, Settings extends S
   readonly handlers: Record<string, UntypedHandler> = {};
   readonly worker: WorkerHost;
   readonly settings: Settings;
+  drainEndMs: number | undefined;
   protected membership: Own | undefined;
-  /** Resolves when the latest membership has ended and its lease is revoked. */
-  protected released: Promise<void> = Promise.resolve();
+  /** From then on, the worker accepts no calls for the shards that it has kept for them, because it is about to close. */
+  protected haveCallsEnded = false;
   protected readonly stopping = new AbortController();
   protected readonly settled = Promise.withResolvers<void>();
+  /** Resolves when the latest membership has ended and its lease is revoked. */
+  private released: Promise<void> = Promise.resolve();
   /** Why the last membership could not begin or has failed. */
   private problem: { readonly message: string; readonly rejection: RpcError | undefined } | undefined;
 
@@ -53,7 +56,17 @@ export abstract class ShardAttachment<Own extends Membership, Settings extends S
     this.membership?.wake();
   }
 
-  abstract drain(timeoutMs: number): Promise<void>;
+  /** Hands the shards over. The membership lasts until {@link close}, because the worker's calls may need to borrow a shard. */
+  async drain(timeoutMs: number): Promise<void> {
+    this.drainEndMs = this.worker.clock.nowMs() + timeoutMs;
+    this.membership?.wake();
+    await this.membership?.handedOver.promise;
+  }
+
+  onCallsEnded(): void {
+    this.haveCallsEnded = true;
+    this.membership?.wanted.clear();
+  }
 
   async close(): Promise<void> {
     this.stopping.abort();
@@ -65,29 +78,11 @@ export abstract class ShardAttachment<Own extends Membership, Settings extends S
 
   protected abstract newMembership(client: ClusterClient, lease: MetadataLease): Own;
 
-  /** @param onLoaded called before the membership writes anything */
-  protected async runMembership(signal: AbortSignal, onLoaded?: (membership: Own) => void): Promise<void> {
-    const { name, subject, leaseMs } = this.settings;
-    const client = await this.worker.client();
-    const lease = await client.metadata.lease(leaseMs, { signal, timeoutMs: leaseMs });
-    const released = Promise.withResolvers<void>();
-    const membership = this.newMembership(client, lease);
-    try {
-      await membership.load(signal);
-      if (signal.aborted) return;
-      this.membership = membership;
-      this.released = released.promise;
-      onLoaded?.(membership);
-      await membership.run(() => {
-        this.problem = undefined;
-        this.settled.resolve();
-      });
-      if (lease.lost.aborted) this.worker.logger.warn({ type: name, leaseMs }, `the ${subject} have lost their lease`);
-    } finally {
-      await lease.revoke().catch(() => undefined);
-      if (this.membership === membership) this.membership = undefined;
-      released.resolve();
-    }
+  /** Called for a rejected call. On the last worker, or if all drain together, nobody else would take the shard that it needs. */
+  protected borrow(shard: number, context: CallContext): void {
+    if (this.drainEndMs === undefined || this.haveCallsEnded || callOf(context)?.isOwnWork !== true) return;
+    this.membership?.wanted.add(shard);
+    this.membership?.wake();
   }
 
   /** The error for all calls while this worker has a problem that needs an operator, so that they do not wait for a timeout. */
@@ -142,6 +137,29 @@ export abstract class ShardAttachment<Own extends Membership, Settings extends S
         if (!signal.aborted) this.report(error);
       }
       await pause(this.worker.clock, this.problem?.rejection === undefined ? RETRY_MS : REJECTED_RETRY_MS, signal);
+    }
+  }
+
+  private async runMembership(signal: AbortSignal): Promise<void> {
+    const { name, subject, leaseMs } = this.settings;
+    const client = await this.worker.client();
+    const lease = await client.metadata.lease(leaseMs, { signal, timeoutMs: leaseMs });
+    const released = Promise.withResolvers<void>();
+    const membership = this.newMembership(client, lease);
+    try {
+      await membership.load(signal);
+      if (signal.aborted) return;
+      this.membership = membership;
+      this.released = released.promise;
+      await membership.run(() => {
+        this.problem = undefined;
+        this.settled.resolve();
+      });
+      if (lease.lost.aborted) this.worker.logger.warn({ type: name, leaseMs }, `the ${subject} have lost their lease`);
+    } finally {
+      await lease.revoke().catch(() => undefined);
+      if (this.membership === membership) this.membership = undefined;
+      released.resolve();
     }
   }
 }

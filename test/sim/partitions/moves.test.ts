@@ -1,18 +1,8 @@
 import { expect } from 'chai';
 import { definePartitioned, implementPartitioned } from '../../../src/partitions/index.js';
-import { defineService, implement, unary } from '../../../src/rpc/index.js';
+import { unary } from '../../../src/rpc/index.js';
 import { errorOf } from '../../unit/client/fake-cluster.js';
-import { PartitionCluster, steadily } from './partition-cluster.js';
-
-/** Each partition's hooks follow each other without overlap, with rising tokens, and no call ran outside of them. */
-function expectOrderly({ events, strayCalls }: PartitionCluster): void {
-  for (const own of Map.groupBy(events, ({ partition }) => partition).values()) {
-    expect(own.map(({ type }) => type).join(' ')).to.match(/^(opening opened closing closed ?)*(opening opened)?$/);
-    const tokens = own.filter(({ type }) => type === 'opening').map(({ token }) => token);
-    expect(tokens).to.deep.equal([...new Set(tokens)].sort((a, b) => a - b));
-  }
-  expect(strayCalls).to.deep.equal([]);
-}
+import { expectOrderly, PartitionCluster, steadily } from './partition-cluster.js';
 
 /** The highest number of partitions that were unavailable together, from the event at `index`. */
 function mostUnavailable({ events }: PartitionCluster, index: number): number {
@@ -196,25 +186,6 @@ describe('partitions that move', () => {
     expect(await sim.run(first!.drain({ timeoutMs: 20_000 }))).to.equal(true);
     await sim.settle();
     expect(sim.counts()).to.deep.equal({ w2: 40 });
-    expectOrderly(sim);
-  });
-
-  it('stay open on the last worker for its own calls, and close before its drain ends', async () => {
-    const sim = await PartitionCluster.start('last');
-    const Front = defineService('front', { run: unary<void, number>() });
-    const front = implement(Front, {
-      run: async (_, { client }) => {
-        await sim.sleep(2_000);
-        return (await sim.rooms.all(client).where(0)).filter(({ ok }) => ok).length;
-      },
-    });
-    const worker = sim.roomWorker('w1', { others: [front], onClose: () => sim.sleep(6_000) });
-    await sim.settle('w1');
-    const call = sim.caller.service(Front).run();
-    await sim.pass(100);
-    expect(await sim.run(worker.drain())).to.equal(true);
-    expect(await call).to.equal(12);
-    expect(sim.events.filter(({ type, isAborted }) => type === 'closed' && !isAborted)).to.have.length(12);
     expectOrderly(sim);
   });
 });

@@ -1,3 +1,4 @@
+import { expect } from 'chai';
 import { RpcError } from '../../../src/base/index.js';
 import type { ClusterClient } from '../../../src/client/index.js';
 import { definePartitioned, implementPartitioned, type OwnedPartition } from '../../../src/partitions/index.js';
@@ -51,6 +52,7 @@ export interface HookEvent extends Place {
 
 export interface RoomOptions {
   readonly hookTimeoutMs?: number;
+  readonly leaseMs?: number;
   readonly count?: number;
   /** Runs within `open`. Default: 50 ms pass. */
   onOpen?(partition: OwnedPartition): unknown;
@@ -121,7 +123,7 @@ export class PartitionCluster extends ActorCluster {
   }
 
   private implementation(worker: string, options: RoomOptions): Implementation {
-    const { count, onOpen = () => this.sleep(50), onClose = () => this.sleep(20), hookTimeoutMs } = options;
+    const { count, onOpen = () => this.sleep(50), onClose = () => this.sleep(20), hookTimeoutMs, leaseMs } = options;
     const rooms = count === undefined ? this.rooms : defineRooms(count);
     const record = (type: HookEvent['type'], { number, fencingToken, signal }: OwnedPartition): void => {
       const place = { worker, partition: number, token: fencingToken };
@@ -141,6 +143,7 @@ export class PartitionCluster extends ActorCluster {
     };
     return implementPartitioned(rooms, {
       hookTimeoutMs,
+      leaseMs,
       async open(partition): Promise<Room> {
         record('opening', partition);
         await onOpen(partition);
@@ -193,6 +196,16 @@ export class PartitionCluster extends ActorCluster {
 interface Room {
   readonly place: Place;
   isOpen: boolean;
+}
+
+/** Each partition's hooks follow each other without overlap, with rising tokens, and no call ran outside of them. */
+export function expectOrderly({ events, strayCalls }: PartitionCluster): void {
+  for (const own of Map.groupBy(events, ({ partition }) => partition).values()) {
+    expect(own.map(({ type }) => type).join(' ')).to.match(/^(opening opened closing closed ?)*(opening opened)?$/);
+    const tokens = own.filter(({ type }) => type === 'opening').map(({ token }) => token);
+    expect(tokens).to.deep.equal([...new Set(tokens)].sort((a, b) => a - b));
+  }
+  expect(strayCalls).to.deep.equal([]);
 }
 
 /** Repeats `call` in `lanes` loops. The result stops them, and gives the failures and the longest call. */
