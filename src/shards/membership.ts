@@ -1,5 +1,5 @@
-import { isPermanentRejection, linkSignals, pause, RpcError } from '../base/index.js';
-import type { Metadata, MetadataEntry, MetadataLease, Transaction } from '../metadata/index.js';
+import { isPermanentRejection, onAbort, pause, RpcError } from '../base/index.js';
+import type { Metadata, MetadataEntry, MetadataLease, MetadataMirror, Transaction } from '../metadata/index.js';
 import { NodeService } from '../node/index.js';
 import { methodRef } from '../rpc/index.js';
 import type { WorkerHost } from '../worker/index.js';
@@ -62,6 +62,9 @@ export abstract class Membership<Shard extends OwnedShard = OwnedShard, Fields e
   private readonly attachment: MembershipHost;
   /** The keys of workers that did not respond. One that was only paused writes new keys, and keeps those. */
   private readonly evicted = new WeakSet<OwnerRecord>();
+  /** The entries that {@link owners} shows. */
+  private readonly applied = new Map<string, MetadataEntry>();
+  private mirror: MetadataMirror | undefined;
   private changed = Promise.withResolvers<void>();
   private writtenRevision = 0;
 
@@ -78,24 +81,23 @@ export abstract class Membership<Shard extends OwnedShard = OwnedShard, Fields e
    * Reads the owners. That has to happen under the lease, which is lost if the store begins a new history. Keys that were read
    * earlier could be of the former one.
    *
-   * @throws RpcError as `Metadata.range`; FlotillaError `FORMAT_UNSUPPORTED`
+   * @throws RpcError as `Metadata.mirror`; FlotillaError `FORMAT_UNSUPPORTED`
    */
   async load(signal: AbortSignal): Promise<void> {
-    await this.owners.read(this.metadata, signal);
+    this.mirror = await this.metadata.mirror(this.owners.prefix, { signal });
+    this.catchUp(this.mirror);
   }
 
   /**
-   * Runs until the lease is lost or {@link end} is called.
+   * Runs until the lease is lost or {@link end} is called. The caller must call that afterwards in any case.
    *
    * @param onSettled called whenever all members have their shares
    */
   async run(onSettled: () => void): Promise<void> {
-    try {
-      void this.evictDeadWorkers();
-      await Promise.race([this.watchOwners(), this.balance(onSettled)]);
-    } finally {
-      this.end();
-    }
+    if (this.lease.lost.aborted) return;
+    onAbort(this.lease.lost, () => this.end());
+    void this.evictDeadWorkers();
+    await Promise.race([this.watchOwners(this.mirror as MetadataMirror), this.balance(onSettled)]);
   }
 
   get hasJoined(): boolean {
@@ -105,6 +107,7 @@ export abstract class Membership<Shard extends OwnedShard = OwnedShard, Fields e
   /** Stops answering immediately. Only after this may the lease be revoked. */
   end(): void {
     this.ended.abort();
+    this.mirror?.close();
     const stopped = `its worker has stopped serving ${this.attachment.settings.subject}`;
     for (const shard of this.shards) shard?.drop(this.lease.isHeld ? stopped : 'its worker could not renew its lease');
     this.handedOver.resolve();
@@ -170,21 +173,21 @@ export abstract class Membership<Shard extends OwnedShard = OwnedShard, Fields e
     }
   }
 
-  private async watchOwners(): Promise<void> {
-    const { signal } = linkSignals(this.ended.signal, this.lease.lost);
-    const watch = this.metadata.watch(
-      { prefix: this.owners.prefix },
-      { fromRevision: this.owners.revision + 1, signal },
-    );
-    for await (const { events, revision } of watch.batches()) {
-      if (signal.aborted) return;
-      for (const { key, entry } of events) this.apply(key, entry);
-      this.owners.revision = revision;
-      this.wake();
-    }
+  private async watchOwners(mirror: MetadataMirror): Promise<void> {
+    for await (const _ of mirror.changes()) if (!this.ended.signal.aborted) this.catchUp(mirror);
+  }
+
+  private catchUp({ entries, revision }: MetadataMirror): void {
+    const { applied } = this;
+    for (const key of applied.keys()) if (!entries.has(key)) this.apply(key, undefined);
+    for (const [key, entry] of entries) if (applied.get(key)?.modRevision !== entry.modRevision) this.apply(key, entry);
+    this.owners.revision = revision;
+    this.wake();
   }
 
   private apply(key: string, entry: MetadataEntry | undefined): void {
+    if (entry === undefined) this.applied.delete(key);
+    else this.applied.set(key, entry);
     const number = this.owners.apply(key, entry);
     if (number === undefined) return;
     this.shards[number]?.drop('its shard has lost its claim');

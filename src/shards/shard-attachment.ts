@@ -113,7 +113,7 @@ export abstract class ShardAttachment<Own extends Membership, Settings extends S
     if (isDenied) {
       message = `worker ${this.worker.id} lacks the permissions for the ${subject} of ${name}; run \`${grantCommand(permissions)}\`, and the same for each rule that names workers more narrowly`;
     }
-    // The next membership replaces a lost watch or lease.
+    // A lost lease or history is no problem for the next membership.
     const isLoss = error instanceof RpcError && ['KV_COMPACTED', 'KV_LEASE_UNKNOWN'].includes(error.reason);
     if (error instanceof FlotillaError || (error instanceof RpcError && isPermanentRejection(error) && !isLoss)) {
       // The reason tells a gateway that the message is for operators, and not for its users.
@@ -157,6 +157,7 @@ export abstract class ShardAttachment<Own extends Membership, Settings extends S
       });
       if (lease.lost.aborted) this.worker.logger.warn({ type: name, leaseMs }, `the ${subject} have lost their lease`);
     } finally {
+      membership.end();
       await lease.revoke().catch(() => undefined);
       if (this.membership === membership) this.membership = undefined;
       released.resolve();

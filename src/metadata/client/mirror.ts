@@ -15,6 +15,8 @@ export interface MirrorHost extends WatchHost {
  * then throws that error or `CLOSED`, because the copy would never change again.
  */
 export class MetadataMirror implements Disposable {
+  /** The copy includes all changes up to this revision. @internal */
+  revision = 0;
   private readonly host: MirrorHost;
   private readonly prefix: string;
   private readonly copy = new Map<string, MetadataEntry>();
@@ -75,7 +77,8 @@ export class MetadataMirror implements Disposable {
     const backoff = new Backoff(this.host, BACKOFF);
     while (!signal.aborted) {
       try {
-        await this.follow(await this.load(this.state === 'opening' ? opening : signal));
+        await this.load(this.state === 'opening' ? opening : signal);
+        await this.follow();
         // A watch ends without an error only when it or its client is closed.
         this.close();
       } catch (thrown) {
@@ -91,26 +94,27 @@ export class MetadataMirror implements Disposable {
     }
   }
 
-  /** Reads all pages first, and then replaces the copy in one step. Returns their revision. */
-  private async load(signal: AbortSignal | undefined): Promise<number> {
+  /** Reads all pages first, and then replaces the copy in one step. */
+  private async load(signal: AbortSignal | undefined): Promise<void> {
     const pages = await Array.fromAsync(this.host.pages(signal));
     this.copy.clear();
     for (const { items } of pages) for (const entry of items) this.copy.set(entry.key, entry);
+    this.revision = pages[0]?.revision ?? 0;
     if (this.state !== 'opening') this.notify('outdated');
-    return pages[0]?.revision ?? 0;
   }
 
-  private async follow(revision: number): Promise<void> {
-    const options = { fromRevision: revision + 1, signal: this.ending.signal, waitForRoom: true };
+  private async follow(): Promise<void> {
+    const options = { fromRevision: this.revision + 1, signal: this.ending.signal, waitForRoom: true };
     const watch = new MetadataWatch(this.host, keyRangeOf({ prefix: this.prefix }), options);
     watch.onConnection = (isConnected) => {
       if (isConnected || this.state !== 'outdated') this.notify(isConnected ? 'current' : 'outdated');
     };
-    for await (const { events } of watch.batches()) {
+    for await (const { events, revision } of watch.batches()) {
       for (const { key, entry } of events) {
         if (entry === undefined) this.copy.delete(key);
         else this.copy.set(key, entry);
       }
+      this.revision = revision;
       this.notify('current');
     }
   }

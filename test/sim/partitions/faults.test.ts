@@ -60,6 +60,23 @@ describe('partitions under faults', () => {
     await sim.run(start);
   });
 
+  it('stay open if their worker has missed a compaction', async () => {
+    const sim = await PartitionCluster.start('compaction', 2);
+    const worker = sim.roomWorker('w1', { leaseMs: 120_000 });
+    await sim.settle('w1');
+    const since = sim.events.length;
+    const { metadata } = sim.nodes[0]!;
+    const heal = sim.isolate(worker, sim.nodes);
+    await sim.pass(40_000);
+    await sim.run(metadata.put('other', '1'));
+    await sim.run(metadata.compact((await sim.run(metadata.put('other', '2'))).revision));
+    heal();
+    await sim.pass(30_000);
+    expect(sim.events.slice(since)).to.deep.equal([]);
+    await sim.add('w2');
+    expect(sim.counts()).to.deep.equal({ w1: 1, w2: 1 });
+  });
+
   it('close on a worker before they open there again after an outage of the directors', async () => {
     const sim = await PartitionCluster.start('outage', 2);
     const worker = sim.roomWorker('w1', { onClose: () => sim.sleep(10_000) });

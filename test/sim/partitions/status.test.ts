@@ -29,7 +29,8 @@ describe('the status of partitions', () => {
   });
 
   it('has no problem at any moment of a join or a drain', async () => {
-    const sim = await PartitionCluster.start('moves');
+    // Without latency, no time passes between a release and the next claim.
+    const sim = await PartitionCluster.start('moves', 12, { latencyMs: 2 });
     const [first] = await sim.add('w1');
     const seen = { opening: 0, unowned: 0 };
     const watchUntil = async (isDone: () => boolean): Promise<void> => {
