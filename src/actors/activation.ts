@@ -8,12 +8,12 @@ import {
   newFailureId,
   RpcError,
 } from '../base/index.js';
-import type { ChainedContext } from '../client/index.js';
-import { asRejection, type CallContext, copyInput, isThenable, jobCallOf, queueTimerOf } from '../rpc/index.js';
+import { chainOf } from '../client/index.js';
+import { asRejection, type CallContext, callOf, copyInput, isThenable, queueTimerOf } from '../rpc/index.js';
 import type { WorkerHost } from '../worker/index.js';
 import { ActorHandle, type CopyObserver, type NextState } from './actor-handle.js';
 import type { ActorMethod, ActorSettings } from './api.js';
-import { chainOf, type MailboxCall, type Mailboxes, type NewCall } from './mailboxes.js';
+import type { MailboxCall, Mailboxes, NewCall } from './mailboxes.js';
 import type { ShardNeed } from './needs.js';
 import { SaveResult } from './save-result.js';
 import { Snapshot } from './state/index.js';
@@ -132,7 +132,7 @@ export class Activation {
   }
 
   /** Runs a call immediately, or queues it. A synchronous handler that does not save allocates no promise. */
-  call(method: ActorMethod, input: unknown, context: ChainedContext): unknown {
+  call(method: ActorMethod, input: unknown, context: CallContext): unknown {
     if (this.isBusy) return this.enqueue({ method, input, context, answer: Promise.withResolvers() });
     const handle = new ActorHandle(this, method);
     const output = this.begin(handle, method, input, context);
@@ -218,7 +218,7 @@ export class Activation {
 
   private enqueue(call: NewCall): Promise<unknown> {
     const { mailboxes, deadlocks } = this.shard.host;
-    const chain = chainOf(call);
+    const chain = chainOf(call.context);
     if (chain.length > 0 && chain.includes(this.turnId)) {
       throw RpcError.of('ACTOR_CYCLE', `${this.title} waits for the call that calls its ${call.context.method}`);
     }
@@ -228,16 +228,17 @@ export class Activation {
     return call.answer.promise;
   }
 
-  private begin(handle: ActorHandle, method: ActorMethod, input: unknown, context: ChainedContext): unknown {
+  private begin(handle: ActorHandle, method: ActorMethod, input: unknown, context: CallContext): unknown {
     const { host } = this.shard;
     host.turns += 1;
     this.turn = host.turns;
     this.usedAt = host.sweeps;
     this.isUnsaved = false;
     this.handle = handle;
-    context.holder = this;
-    jobCallOf(context)?.onStart();
-    queueTimerOf(context)?.start();
+    const record = callOf(context);
+    if (record !== undefined) record.holder = this;
+    record?.jobCall?.onStart();
+    record?.queueTimer?.start();
     try {
       const { handler } = method;
       const output = handler(handle, input, context);
@@ -248,17 +249,18 @@ export class Activation {
   }
 
   /** The actor does not wait for calls that are made later through `context.client`, so they cannot form a cycle. */
-  private endTurn(context: ChainedContext): void {
+  private endTurn(context: CallContext): void {
     this.turn = 0;
     this.handle = undefined;
-    context.holder = undefined;
+    const record = callOf(context);
+    if (record !== undefined) record.holder = undefined;
   }
 
   private async finish(
     handle: ActorHandle,
     answer: MailboxCall['answer'],
     output: unknown,
-    context: ChainedContext,
+    context: CallContext,
   ): Promise<void> {
     this.running = answer;
     this.setBusy();

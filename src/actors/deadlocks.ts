@@ -1,8 +1,9 @@
 import { createHash } from 'node:crypto';
 import { RpcError, type Timer } from '../base/index.js';
+import { chainOf } from '../client/index.js';
 import { type CallContext, defineService, type Implementation, implement, methodRef, unary } from '../rpc/index.js';
 import type { WorkerHost } from '../worker/index.js';
-import { abortReasonOf, chainOf, type MailboxCall, type Mailboxes, type MailboxOwner } from './mailboxes.js';
+import { abortReasonOf, type MailboxCall, type Mailboxes, type MailboxOwner } from './mailboxes.js';
 
 /** A turn (the running call of an actor), and the turns that wait for it. */
 interface TurnWaiters {
@@ -66,7 +67,7 @@ export class DeadlockDetector {
         next.push(turnId);
       }
     };
-    for (const call of this.nestedCalls(actor)) reach(chainOf(call), { call, titles: [actor.title] });
+    for (const call of this.nestedCalls(actor)) reach(chainOf(call.context), { call, titles: [actor.title] });
     while (next.length > 0) {
       for (const { turnId, title, waiters } of await this.ask(next.splice(0))) {
         const rest = paths.get(turnId);
@@ -112,12 +113,12 @@ export class DeadlockDetector {
     return actors.map((actor) => ({
       turnId: actor.turnId,
       title: actor.title,
-      waiters: [...new Set(this.nestedCalls(actor).flatMap(chainOf))],
+      waiters: [...new Set(this.nestedCalls(actor).flatMap(({ context }) => chainOf(context)))],
     }));
   }
 
   private nestedCalls(actor: MailboxOwner): MailboxCall[] {
-    return this.mailboxes.callsOf(actor).filter((call) => chainOf(call).length > 0 && !abortReasonOf(call));
+    return this.mailboxes.callsOf(actor).filter((call) => chainOf(call.context).length > 0 && !abortReasonOf(call));
   }
 }
 

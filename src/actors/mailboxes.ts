@@ -1,8 +1,8 @@
 import { AsyncResource } from 'node:async_hooks';
 import { type Clock, displacedBy, LIMITS, RpcError } from '../base/index.js';
-import { CHAIN_HEADER, type ChainedContext } from '../client/index.js';
 import {
   asRejection,
+  type CallContext,
   type CallGroup,
   CallGroups,
   callOf,
@@ -19,7 +19,7 @@ import type { ActorMethod } from './api.js';
 export interface MailboxCall {
   readonly method: ActorMethod;
   readonly input: unknown;
-  readonly context: ChainedContext;
+  readonly context: CallContext;
   readonly answer: PromiseWithResolvers<unknown>;
   /** The async context of the call. It is started from that of the previous one. */
   readonly scope: AsyncResource;
@@ -183,11 +183,6 @@ export function abortReasonOf({ method, context, scope }: MailboxCall): unknown 
   if (signal.aborted) return signal.reason;
   // A handler that computes delays the timer that aborts the signal.
   return context.remainingMs() === 0 ? asRejection(expiredError()) : undefined;
-}
-
-/** The running calls of actors that wait for this call. */
-export function chainOf({ context }: NewCall): readonly string[] {
-  return context.headers[CHAIN_HEADER]?.split(',') ?? NONE;
 }
 
 const NONE = [] as const;

@@ -1,5 +1,5 @@
 import type { Timer } from '../base/index.js';
-import { CHAIN_HEADER } from '../client/index.js';
+import { chainOf } from '../client/index.js';
 import { type CallContext, callOf, unobserved } from '../rpc/index.js';
 import type { MembershipHost } from '../shards/index.js';
 import { Activation, type ActivationHost, type ActivationShard } from './activation.js';
@@ -89,7 +89,7 @@ export class Shard implements ActivationShard {
   accepts(key: string, context: CallContext, holdingMethod: ActorMethod | undefined): boolean {
     if (!this.isHeld || (this.isBorrowed && !mayUseBorrowedShard(context, holdingMethod))) return false;
     if (!this.isOpen && !this.isTooUrgentToWait(context)) {
-      if (context.headers[CHAIN_HEADER] === undefined || !this.acceptsNested(key)) return false;
+      if (chainOf(context).length === 0 || !this.acceptsNested(key)) return false;
     }
     return holdingMethod === undefined || !this.isLingering || this.acceptsLateStream(holdingMethod, context);
   }

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { offAbort, onAbort, RpcError, typeOf } from '../base/index.js';
-import { CHAIN_HEADER } from '../client/index.js';
+import { chainOf } from '../client/index.js';
 import { type CallContext, type MessageSource, outputOf, queueTimerOf, throwIfRevoked } from '../rpc/index.js';
 import { type Activation, replyOf, type StateSubscriber } from './activation.js';
 import type { Actor, ActorHandler, ActorMethod, StreamingActor } from './api.js';
@@ -24,7 +24,7 @@ export async function* subscribe(
   queueTimerOf(context)?.start();
   if (!actor.confirmOwnership()) throw actor.moved(String(actor.endedBecause));
   // The shard has closed during the load.
-  if (!actor.shard.isOpen && context.headers[CHAIN_HEADER] === undefined && !actor.shard.isTooUrgentToWait(context))
+  if (!actor.shard.isOpen && chainOf(context).length === 0 && !actor.shard.isTooUrgentToWait(context))
     throw actor.moved('it is moving to another worker');
   const { handler } = method;
   const subscription = new Subscription(actor, method, context, holdsShard);

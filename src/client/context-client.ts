@@ -49,9 +49,9 @@ declare module '../rpc/service.js' {
  */
 export const CHAIN_HEADER = 'flotilla-chain';
 
-/** The context of a call whose handler holds a lock. */
-export interface ChainedContext extends CallContext {
-  holder?: { readonly turnId: string } | undefined;
+/** The ids of the actors' turns and the partitions that wait for a call, the outermost first. */
+export function chainOf({ headers }: CallContext): readonly string[] {
+  return headers[CHAIN_HEADER]?.split(',') ?? NO_CHAIN;
 }
 
 /** The part of a node's client that handlers use. */
@@ -208,8 +208,7 @@ export class ContextClient implements Caller<ClusterCallOptions> {
   private within(options: ClusterCallOptions | undefined): ClusterCallOptions {
     const given = CALL_OPTIONS.read(options);
     const checked = Object.assign(given, { context: given.context ?? this.context });
-    const holder = (this.context as ChainedContext).holder ?? callOf(this.context)?.holder;
-    const [before, own] = [this.context.headers[CHAIN_HEADER], holder?.turnId];
+    const [before, own] = [this.context.headers[CHAIN_HEADER], callOf(this.context)?.holder?.turnId];
     if (before === undefined && own === undefined) return checked;
     const chain = before === undefined || own === undefined ? (before ?? own) : `${before},${own}`;
     return Object.assign(checked, { headers: { ...checked.headers, [CHAIN_HEADER]: chain } });
@@ -239,6 +238,7 @@ async function readyClient(node: ClientOfNode, method: MethodRef, options: Clust
   return await ready;
 }
 
+const NO_CHAIN = [] as const;
 const BY_NAME = { kind: 'unary' } as const;
 
 type ClientOperation<Result> = (client: ClusterClient, input: unknown, options: ClusterCallOptions) => Result;

@@ -12,7 +12,7 @@ export { type Outcome, type Scatter, scatterOf, TargetCalls } from './calls/scat
 export { ClusterClient } from './cluster-client.js';
 export { connectWorkerRegistry } from './connect.js';
 export { connectDirectors } from './connect-directors.js';
-export { CHAIN_HEADER, type ChainedContext, ContextClient } from './context-client.js';
+export { CHAIN_HEADER, ContextClient, chainOf } from './context-client.js';
 export { type DrainOptions, drainTimeoutMs } from './drain.js';
 export { NodeClient } from './node-client.js';
 export type { ClusterClientOptions, DirectoryOptions } from './options.js';

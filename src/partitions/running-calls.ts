@@ -1,5 +1,5 @@
 import { LIMITS, onAbort, type RpcError, type Timer } from '../base/index.js';
-import { CHAIN_HEADER } from '../client/index.js';
+import { chainOf } from '../client/index.js';
 import { type CallContext, callOf } from '../rpc/index.js';
 import type { WorkerHost } from '../worker/index.js';
 import type { PartitionSettings } from './api.js';
@@ -193,5 +193,5 @@ export class RunningCalls {
 
 /** The number of partitions and actors whose running calls wait for a call. */
 function depthOf({ context }: PartitionCall): number {
-  return context.headers[CHAIN_HEADER]?.split(',').length ?? 0;
+  return chainOf(context).length;
 }

@@ -28,7 +28,7 @@ export interface CallState
   readonly isResumable?: boolean;
   /** The partition that the caller has named. */
   readonly partition?: PartitionAddress | undefined;
-  /** That partition once it waits for the call, and so for its nested calls. */
+  /** The actor or partition that waits for the call, and so for its nested calls. */
   holder?: { readonly turnId: string } | undefined;
   stop?(error: RpcError): void;
   askToFinish?(reason: RpcError): void;
