@@ -13,6 +13,8 @@ export class SuspendAwareClock {
   private readonly machine: Pick<Clock, 'nowMs' | 'wallMs'>;
   /** The wall clock minus the monotonic clock, at the latest reading. */
   private skewMs: number;
+  /** The wall clock at that reading. */
+  private wallMs = 0;
   private totalMs = 0;
   /** For each pending timer, a function that restarts it with the time that it has left. */
   private readonly timers = new Set<() => void>();
@@ -30,6 +32,8 @@ export class SuspendAwareClock {
 
   /** The total duration of all suspends since this object was created. */
   suspendedMs(): number {
+    // The wall clock has not moved, so it has not jumped. That saves a reading of the other clock for most calls of a busy process.
+    if (this.machine.wallMs() === this.wallMs) return this.totalMs;
     let skewMs = this.readSkewMs();
     // This process may merely have been descheduled between the readings of the two clocks.
     if (Math.abs(skewMs - this.skewMs) > JUMP_MS_MIN) skewMs = this.readSkewMs();
@@ -77,7 +81,8 @@ export class SuspendAwareClock {
   }
 
   private readSkewMs(): number {
-    return this.machine.wallMs() - this.machine.nowMs();
+    this.wallMs = this.machine.wallMs();
+    return this.wallMs - this.machine.nowMs();
   }
 }
 

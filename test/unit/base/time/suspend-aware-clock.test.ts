@@ -34,7 +34,7 @@ describe('SuspendAwareClock', () => {
       return atMs;
     };
     const clock = new SuspendAwareClock({ nowMs, wallMs: () => atMs, setTimer: () => ({ cancel() {} }) });
-    stallMs = 300;
+    [atMs, stallMs] = [1, 300];
     expect([clock.suspendedMs(), clock.suspendedMs()]).to.deep.equal([0, 0]);
   });
 
