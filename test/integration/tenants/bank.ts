@@ -14,6 +14,7 @@ import {
   withErrors,
 } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
+import { definePartitioned, implementPartitioned } from '../../../src/partitions/index.js';
 import { marker } from './markers.js';
 
 const idempotent = true;
@@ -100,5 +101,33 @@ export const vaults = implementActor(Vault, {
   handlers: {
     deposit: (vault, text, context) => vault.save({ ...vault.state, [tenantOf(context)]: text }),
     open: (vault, _input, context) => vault.state[tenantOf(context)],
+  },
+});
+
+/** Each partition holds the lockers of all tenants, and shows a caller only its own. */
+export const Lockers = definePartitioned(
+  'lockers',
+  {
+    put: unary<{ id: string; text: string }, void>(),
+    get: unary<string, string | undefined>({ idempotent }),
+    follow: serverStream<string, string | undefined>(),
+    jam: unary<void, never>(),
+  },
+  { count: 3 },
+);
+
+export const lockers = implementPartitioned(Lockers, {
+  // The lockers are in memory, so they end with a claim.
+  leaseMs: '10m',
+  open: () => new Map<string, string>(),
+  handlers: {
+    put: (texts, { id, text }, context) => void texts.set(`${tenantOf(context)}/${id}`, text),
+    get: (texts, id, context) => texts.get(`${tenantOf(context)}/${id}`),
+    async *follow(texts, id, context) {
+      yield texts.get(`${tenantOf(context)}/${id}`);
+    },
+    jam(texts) {
+      throw Object.assign(new Error('the lock is jammed'), { texts: [...texts.values()] });
+    },
   },
 });

@@ -1,8 +1,9 @@
 /** What one tenant can own, and what the other can try with the same id. */
 import { setTimeout } from 'node:timers/promises';
 import { type JobMethod, jobs } from '../../../src/jobs/index.js';
+import { definePartitioned } from '../../../src/partitions/index.js';
 import { until } from '../cluster/support.js';
-import { Bank, Branch, Vault } from './bank.js';
+import { Bank, Branch, Lockers, Vault } from './bank.js';
 import type { Party } from './party.js';
 
 /** Something that a tenant has begun. */
@@ -165,6 +166,24 @@ export const ACTOR: Subject = {
   },
 };
 
+const MiscountedLockers = definePartitioned(Lockers.name, Lockers.methods, { count: Lockers.count + 1 });
+
+function partition(read: (client: Party['client'], id: string) => Promise<unknown>): Subject {
+  return {
+    async begin({ client, input }, id) {
+      await Lockers.at(client, { key: id }).put({ id, text: input });
+      const moves: Moves = {
+        ...storeMoves(`flotilla/partitions/lockers/owners/shards/${Lockers.partitionOf(id)}`),
+        'changes the count': (other) =>
+          other.client.metadata.put('flotilla/partitions/lockers/count', { json: { format: 1, count: 1 } }),
+        'calls with another count': (other) => MiscountedLockers.all(other.client).get(id),
+        'makes all partitions fail': (other) => Lockers.all(other.client).jam(),
+      };
+      return { outcome: () => read(client, id), moves };
+    },
+  };
+}
+
 /** What each lock guards: its holder keeps a secret there, and takes what it finds for its own. */
 const guarded = new Map<string, string>();
 
@@ -209,6 +228,9 @@ export const SUBJECTS: Record<string, Subject> = {
   'the personal child of an HTTP job': httpJob('viaCaller', (_party, id) => ({ child: id }), true),
   'an actor': ACTOR,
   'a lock': LOCK,
+  'a partition': partition((client, id) => Lockers.at(client, { key: id }).get(id)),
+  'the stream of a partition': partition((client, id) => Array.fromAsync(Lockers.at(client, { key: id }).follow(id))),
+  'a call of all partitions': partition((client, id) => Lockers.all(client).get(id)),
   ...Object.fromEntries(
     MISTAKES.flatMap((method) => [
       [`${method} in a call`, { ...call(method), isMistake: true }],

@@ -8,7 +8,7 @@ import { type Logger, Prng, sample } from '../../../src/base/index.js';
 import { createGateway } from '../../../src/http/index.js';
 import { Cluster, ClusterClient, inThreads, readiness } from '../../../src/index.js';
 import { standardLogger } from '../../../src/system/index.js';
-import { Bank, Branch, bank, Vault, vaults } from './bank.js';
+import { Bank, Branch, bank, lockers, Vault, vaults } from './bank.js';
 import { DATABASE_URL, marker, markersIn, TENANTS, textOf } from './markers.js';
 import { Party } from './party.js';
 import { ACTOR, type Moves, SUBJECTS, type Subject } from './subjects.js';
@@ -32,7 +32,7 @@ for (const protocol of ['quic', 'tcp'] as const) {
     const log: string[] = [];
     const logger = recordingLogger(log);
     const options = { logger, transport: { protocol } };
-    const services = [bank, vaults, inThreads(Branch, new URL('./bank.js', import.meta.url), { threads: 1 })];
+    const services = [bank, vaults, lockers, inThreads(Branch, new URL('./bank.js', import.meta.url), { threads: 1 })];
     const deposits: { owner: Party; id: string }[] = [];
     let cluster: Cluster;
     let gateway: ReturnType<typeof createGateway>;
