@@ -2,7 +2,14 @@ import { RpcError, type Timer, waitAtMost } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
 import type { MetadataLease } from '../metadata/index.js';
 import type { Metric } from '../observability/index.js';
-import { asRejection, type Methods, type PartitionAddress, unobserved } from '../rpc/index.js';
+import {
+  asRejection,
+  type CallContext,
+  callOf,
+  type Methods,
+  type PartitionAddress,
+  unobserved,
+} from '../rpc/index.js';
 import { ShardAttachment, type ShardLocation } from '../shards/index.js';
 import type { WorkerHost } from '../worker/index.js';
 import type { PartitionHandler, PartitionSettings } from './api.js';
@@ -23,6 +30,8 @@ export class PartitionHost extends ShardAttachment<PartitionMembership, Partitio
   readonly verified = Promise.race([this.countChecked.promise, this.settled.promise]);
   readonly endings = new Map<number, Promise<void>>();
   isHurried = false;
+  /** Set for the last part of a drain, which is reserved for `close`. */
+  private isClosingSoon = false;
   /** Unknown until the worker has read it. */
   private clusterCount: number | undefined;
   private drainTimers: readonly Timer[] = [];
@@ -82,12 +91,13 @@ export class PartitionHost extends ShardAttachment<PartitionMembership, Partitio
       this.isHurried = true;
       this.membership?.wake();
     };
-    const stopStreams = (): void => {
+    const prepareClose = (): void => {
+      this.isClosingSoon = true;
       for (const partition of this.membership?.partitions ?? []) partition.stopStreams();
     };
     this.drainTimers = [
       clock.setTimer(timeoutMs / 2, hurry, { unref: true }),
-      clock.setTimer(timeoutMs * STREAMS_SHARE, stopStreams, { unref: true }),
+      clock.setTimer(timeoutMs * STREAMS_SHARE, prepareClose, { unref: true }),
     ];
     return super.drain(timeoutMs);
   }
@@ -113,13 +123,22 @@ export class PartitionHost extends ShardAttachment<PartitionMembership, Partitio
   private admit(call: PartitionCall, address: PartitionAddress | undefined): Partition {
     const { membership } = this;
     const { context } = call;
-    const partition = address?.count === this.settings.count ? membership?.shards[address.number] : undefined;
-    // The last worker keeps its partitions only for the calls that draining workers still have to finish.
-    const isServed = membership?.isLast !== true || unobserved(context.peer).role === 'worker';
-    const isOpenHere = !this.haveCallsEnded && partition?.opened !== undefined && partition.isHeld;
-    if (isServed && isOpenHere && partition.calls.accepts(call, membership?.isHandingOver === true)) return partition;
-    if (address?.count === this.settings.count && address.number < address.count) this.borrow(address.number, context);
+    const isValid = address?.count === this.settings.count && address.number < address.count;
+    const partition = isValid && this.serves(context) ? membership?.shards[address.number] : undefined;
+    const isOpenHere = partition?.opened !== undefined && partition.isHeld;
+    if (isOpenHere && partition.calls.accepts(call, membership?.isHandingOver === true)) return partition;
+    if (isValid) this.borrow(address.number, context);
     throw asRejection(this.rejectionOf(context.method, address));
+  }
+
+  /**
+   * The last worker keeps its partitions only for the calls that draining workers still have to finish. In the end it serves only
+   * its own, because those of others could overlap until the drain times out.
+   */
+  private serves(context: CallContext): boolean {
+    if (this.haveCallsEnded) return false;
+    if (this.membership?.isLast !== true) return true;
+    return this.isClosingSoon ? callOf(context)?.isOwnWork === true : unobserved(context.peer).role === 'worker';
   }
 
   private rejectionOf(method: string, target: PartitionAddress | undefined): RpcError {

@@ -39,8 +39,8 @@ export interface MembershipHost {
 }
 
 /**
- * A worker's part in the ownership of a service's shards, for the lifetime of one lease. It watches the members and the claims,
- * and claims and releases shards as its subclass plans. Ownership is derived only from the watch, so a write with an unknown
+ * A worker's part in the ownership of a service's shards, for the lifetime of one lease. It mirrors the members and the claims,
+ * and claims and releases shards as its subclass plans. Ownership is derived only from the mirror, so a write with an unknown
  * outcome needs no special handling.
  *
  * A draining or unready worker withdraws its member key, so that the others divide the shards. It keeps each claim until the

@@ -105,7 +105,7 @@ export abstract class ShardAttachment<Own extends Membership, Settings extends S
   }
 
   /** Logs each problem once. */
-  protected report(error: unknown): void {
+  private report(error: unknown): void {
     const { name, subject, permissions } = this.settings;
     let message = messageOrCause(error);
     let rejection: RpcError | undefined;

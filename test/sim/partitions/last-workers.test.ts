@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { defineService, implement, unary } from '../../../src/rpc/index.js';
 import type { Worker } from '../../../src/worker/index.js';
-import { expectOrderly, PartitionCluster, type RoomOptions } from './partition-cluster.js';
+import { expectOrderly, PartitionCluster, type RoomOptions, steadily } from './partition-cluster.js';
 
 /** Waits that long, calls all partitions, and returns the errors. */
 const Front = defineService('front', { run: unary<number, string[]>() });
@@ -53,6 +53,18 @@ describe('partitions that no worker is left to take', () => {
       expectOrderly(sim);
     });
   }
+
+  it('close in time, and cut no call, although another worker keeps calling them', async () => {
+    const { sim, workers } = await start('steady', ['w1']);
+    const other = await sim.run(sim.worker('other').client());
+    const call = (lane: number) =>
+      sim.rooms.at(other, { partition: lane }).where(300 + 37 * lane, { timeoutMs: 3_000 });
+    const stop = steadily(sim, 12, (lane) => call(lane).catch((error) => expect(error.maybeExecuted).to.equal(false)));
+    await drainAll(sim, workers);
+    expect((await stop()).failures).to.deep.equal([]);
+    expect(sim.events.filter(({ type, isAborted }) => type === 'closed' && !isAborted)).to.have.length(12);
+    expectOrderly(sim);
+  });
 
   it('are not opened again before the backoff after a failure has ended', async () => {
     let isBroken = false;
