@@ -69,6 +69,11 @@ export class MethodCalls {
     found.latency.record(durationMs);
   }
 
+  /** The median duration of the successful calls; 0 if there were none. */
+  medianMs(trafficClass: TrafficClass): number {
+    return this.successes[trafficClass]?.percentile(50) ?? 0;
+  }
+
   latencies(): MethodLatency[] {
     const successes = Object.entries(this.successes) as [TrafficClass, LatencyHistogram][];
     const { method } = this;

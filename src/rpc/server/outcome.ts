@@ -59,19 +59,36 @@ function recordError(call: ServerCall, ending: Ending, error: RpcError, duration
 function recordFault(call: ServerCall, ending: Ending, error: RpcError): void {
   const { faults, definition } = call.served;
   if (isRedirect(error) || REASONS_OF_MOVES.includes(error.reason)) return;
-  if (ending === 'stopped' && error.reason !== 'DEADLINE' && !isShed(error)) {
-    // Many streams end only when their reader leaves.
+  const isLate = error.reason === 'DEADLINE' || isShed(error);
+  if (isLate && hadTooLittleTime(call)) return;
+  if (ending === 'stopped' && (!isLate || isEndOfFeed(call, error))) {
+    // Many streams end only when their reader leaves, or at the deadline that it has chosen.
     if (call.hasBegun && definition.kind !== 'unary') faults.excused++;
   } else if (isFault(error, definition)) {
     faults.record(error, call.host.clock.wallMs(), ending === 'failed' ? call : undefined);
   } else if (call.hasBegun) faults.excused++;
 }
 
-/** Overload is a fault too. An error that the method declares is one of its results, whatever its code. */
-function isFault(error: RpcError, { declaredErrors }: AnyMethod & Partial<MethodErrors>): boolean {
-  const { code, reason, details } = error;
-  const isDeclared = reason === 'APPLICATION' && details !== undefined && declaredErrors?.[code] !== undefined;
-  return !isDeclared && (SERVER_FAULTS.has(code) || code === 'RESOURCE_EXHAUSTED');
+/** Whether a running stream of replies has reached its deadline. A job has no reader, so it is meant to finish. */
+function isEndOfFeed({ served, hasBegun, jobCall }: ServerCall, { reason }: RpcError): boolean {
+  const { kind } = served.definition;
+  return reason === 'DEADLINE' && hasBegun && jobCall === undefined && kind !== 'unary' && kind !== 'clientStream';
+}
+
+/** Whether a healthy worker would probably have missed the call's deadline too. */
+function hadTooLittleTime({ served, trafficClass, hasBegun, startedMs, waitedMs, deadlineMs }: ServerCall): boolean {
+  // An overloaded server has no time to compute a median for each call that it sheds.
+  const usualMs = hasBegun ? served.calls.medianMs(trafficClass) : 0;
+  return deadlineMs - startedMs + waitedMs < Math.max(TIMEOUT_MS_MIN, usualMs);
+}
+
+/**
+ * Flotilla's own limits are faults, but a handler's `RESOURCE_EXHAUSTED` usually concerns its caller, as a rate limit does. An
+ * error that the method declares is one of its results, whatever its code.
+ */
+function isFault({ code, reason, details }: RpcError, { declaredErrors }: AnyMethod & Partial<MethodErrors>): boolean {
+  if (reason !== 'APPLICATION') return SERVER_FAULTS.has(code) || code === 'RESOURCE_EXHAUSTED';
+  return SERVER_FAULTS.has(code) && (details === undefined || declaredErrors?.[code] === undefined);
 }
 
 /** A denial that an application's handler passes on is that of its worker, and the node that has denied it reports it. */
@@ -80,4 +97,6 @@ function auditDenial({ connectionCalls, served, method }: ServerCall, error: Rpc
 }
 
 const REASONS_OF_MOVES: readonly RpcReason[] = ['DRAINING', 'ACTOR_LOST', 'PARTITION_LOST'];
+/** An ordinary garbage collection can take this long. */
+const TIMEOUT_MS_MIN = 10;
 const STARTED = { control: 'controlCallsStarted', data: 'dataCallsStarted', bulk: 'bulkCallsStarted' } as const;

@@ -36,8 +36,8 @@ const Shop = defineService('shop', {
   list: serverStream<void, number>(),
   upload: clientStream<number, void>(),
   score: batched<number, number>({ sizeMax: 4 }),
-  hang: unary<void, void>(),
-  full: unary<void, void>(),
+  // On a busy machine, a call may wait for the event loop. Its timeout would then cause the next ones to be shed.
+  hang: unary<void, void>({ loadShedding: false }),
   reject: unary<RpcCode, void>({ input: v.string() as v.GenericSchema<RpcCode> }),
   declared: withErrors(unary<void, void>(), { UNAVAILABLE: v.object({}) }),
   follow: serverStream<void, number>(),
@@ -58,7 +58,6 @@ const shop = implement(Shop, {
   upload: () => fail('shop.upload'),
   score: () => fail('shop.score'),
   hang: (_input, { signal }) => new Promise((resolve) => signal.addEventListener('abort', () => resolve())),
-  full: () => Promise.reject(new RpcError('RESOURCE_EXHAUSTED', 'the disk is full')),
   reject: (code) => Promise.reject(new RpcError(code, 'your mistake')),
   declared: () => Promise.reject(new RpcError('UNAVAILABLE', 'closed today', { details: {} })),
   async *follow() {
@@ -147,14 +146,11 @@ describe('failing calls in a cluster', () => {
     });
   }
 
-  it('reports timeouts, and exhausted resources', async () => {
+  it('reports timeouts', async () => {
     while ((await diagnosisOf('shop.hang')).calls === undefined) {
       await failThrice(() => client.service(Shop).hang(undefined, { timeoutMs: 200 }));
     }
     expect((await diagnosisOf('shop.hang')).calls?.codes[0]?.code).to.equal('DEADLINE_EXCEEDED');
-    await failThrice(() => client.service(Shop).full());
-    const { calls } = await diagnosisOf('shop.full');
-    expect(calls?.latest).to.include({ code: 'RESOURCE_EXHAUSTED', message: 'the disk is full' });
   });
 
   it('reports calls that the worker rejects because they have waited too long', async () => {
