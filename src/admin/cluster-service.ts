@@ -211,6 +211,17 @@ export function publicEvents<Event extends ClusterEvent>(events: readonly Event[
   return events.filter(({ type }) => type !== 'ejected');
 }
 
+/** A status for any reader: it has only the public events, and no filters of jobs, which may name tenants. */
+export function publicStatus(status: ClusterStatus): ClusterStatus {
+  const { events, jobObstacles } = status;
+  const unserved = jobObstacles?.unserved.map((jobs) => ({ ...jobs, filter: '' })) ?? [];
+  return {
+    ...status,
+    ...(events && { events: publicEvents(events) }),
+    ...(jobObstacles && { jobObstacles: { ...jobObstacles, unserved } }),
+  };
+}
+
 /** The error for a director that belongs to a cluster other than `expected`. One that is starting belongs to none. */
 export function clusterMismatch({ id, clusterId }: ClusterStatus, expected: string | undefined): RpcError | undefined {
   if (clusterId === undefined || expected === undefined || clusterId === expected) return undefined;

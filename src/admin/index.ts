@@ -22,6 +22,7 @@ export {
   type GroupStatus,
   type MetadataStatus,
   publicEvents,
+  publicStatus,
   type QueueStatus,
   type WaitingGroup,
   type WorkerRestart,

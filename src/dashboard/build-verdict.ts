@@ -1,4 +1,11 @@
-import { diagnose, formatSize, type Observation, type Problem, summarizeProblems } from '../admin/index.js';
+import {
+  diagnose,
+  formatSize,
+  type Observation,
+  type Problem,
+  publicStatus,
+  summarizeProblems,
+} from '../admin/index.js';
 import type { Reader } from './reader.js';
 import type { Verdict } from './snapshot.js';
 
@@ -18,13 +25,7 @@ export function buildVerdict(observation: Observation, reader: Reader): Verdict 
 }
 
 function withoutFilters({ answering, silent }: Observation['survey']): Observation['survey'] {
-  const visible = answering.map((answer) => {
-    const { jobObstacles } = answer.status;
-    if (jobObstacles === undefined) return answer;
-    const unserved = jobObstacles.unserved.map((jobs) => ({ ...jobs, filter: '' }));
-    return { ...answer, status: { ...answer.status, jobObstacles: { ...jobObstacles, unserved } } };
-  });
-  return { answering: visible, silent };
+  return { answering: answering.map((answer) => ({ ...answer, status: publicStatus(answer.status) })), silent };
 }
 
 function withoutMessage({ calls, ...problem }: Problem): Problem {

@@ -1,5 +1,5 @@
 import type { AccessControl } from '../../access/index.js';
-import type { ClusterStatus } from '../../admin/index.js';
+import { type ClusterStatus, publicStatus } from '../../admin/index.js';
 import { nodeId, RpcError, type SocketAddress } from '../../base/index.js';
 import { Dashboard, type DashboardSource, type JobAction } from '../../dashboard/index.js';
 import { type AuditLog, type NodeReporter, type NodeRuntime, serveHttp } from '../../node/index.js';
@@ -59,7 +59,14 @@ export async function openDirectorHttp(
     },
   };
   const dashboard = new Dashboard(source, dashboardOptionsOf(option));
-  return await serveHttp(option, director, tls, logger, dashboard);
+  const view: Parameters<typeof serveHttp>[1] = {
+    // All readers share one response, and any certificate of the cluster may ask for it.
+    status: () => publicStatus(director.status()),
+    metrics: () => director.metrics(),
+    notReady: () => director.notReady(),
+    isDenied: (fingerprint) => director.isDenied(fingerprint),
+  };
+  return await serveHttp(option, view, tls, logger, dashboard);
 }
 
 async function actAndAudit(

@@ -191,16 +191,28 @@ describe('failing calls in a cluster', () => {
     expect(JSON.stringify(callsIn(ofOperator))).to.include('has no database');
   });
 
+  it("omits the filter of a tenant's job from the director's /status", async () => {
+    await jobs(client).service(Shop).ship(undefined, { filter: 'tenant=acme' });
+    const json = await firstWith('"missing":"tags"', 'status', 'b');
+    expect(director.status().jobObstacles?.unserved[0]?.filter).to.equal('tenant=acme');
+    expect(JSON.parse(json).jobObstacles.unserved[0]).to.include({ method: 'shop.ship', filter: '' });
+  });
+
   /** The first snapshot in which calls fail. */
   async function snapshotFor(id: string): Promise<ClusterSnapshot> {
+    return JSON.parse(await firstWith('"latest":', 'dashboard/live', id));
+  }
+
+  /** Polls the director's HTTP endpoint with the certificate of a client, until the response contains a text. */
+  async function firstWith(part: string, path: string, id: string): Promise<string> {
     const { ca, cert, key } = (await testTls({ role: 'client', id })).pem;
     for (;;) {
       const [response] = await once(
-        request(`${director.dashboardUrl}dashboard/live`, { ca, cert, key } as object).end(),
+        request(director.dashboardUrl + path, { ca, cert, key } as object).end(),
         'response',
       );
       const json = await text(response);
-      if (json.includes('"latest":')) return JSON.parse(json);
+      if (json.includes(part)) return json;
     }
   }
 });
