@@ -58,7 +58,7 @@ export interface HttpEndpoint {
  * Local programs may read it over loopback. At other addresses it requires a token or a client certificate.
  *
  * @throws FlotillaError `ADDRESS_IN_USE`, `ADDRESS_UNREACHABLE`; `OPTION_INVALID` when it has neither token nor
- *   certificate
+ *   certificate, or a token that no header can carry
  */
 export async function startHttpEndpoint(options: HttpEndpointOptions): Promise<HttpEndpoint> {
   const { host, port } = parseAddress(options.listen);
@@ -82,6 +82,10 @@ async function serverFor(
   host: string,
   onRequest: (request: IncomingMessage, response: ServerResponse) => void,
 ): Promise<Server> {
+  if (token !== undefined && !SENDABLE_TOKEN.test(token)) {
+    const message = 'http.token must consist of Latin letters, digits and symbols, and not end with whitespace';
+    throw new FlotillaError('OPTION_INVALID', `${message}, or no request could present it`);
+  }
   if (token !== undefined || isLoopback(host)) return http.createServer(TIMEOUTS, onRequest);
   if (tls === undefined) {
     const message = `--http ${text} is open to other machines, so it needs a token or certificates`;
@@ -186,6 +190,8 @@ const PATHS = '/livez, /readyz, /metrics and /status';
 const TEXT = 'text/plain; charset=utf-8';
 const JSON_TYPE = 'application/json';
 const METRICS = 'text/plain; version=0.0.4; charset=utf-8';
+/** A header's value is Latin-1 text, and loses its trailing whitespace. */
+const SENDABLE_TOKEN = /^[\t\x20-\x7e\xa0-\xff]*[\x21-\x7e\xa0-\xff]$/;
 const CONNECTIONS_MAX = 64;
 const TIMEOUTS = { requestTimeout: 10_000, headersTimeout: 5_000, connectionsCheckingInterval: 1_000 };
 

@@ -117,6 +117,17 @@ describe('the HTTP endpoint', () => {
     await open.close();
   });
 
+  it('rejects a token that no request could present', async () => {
+    const node = { status: () => 0, metrics: () => [], notReady: () => undefined };
+    for (const token of ['секретный-токен-оператора', 'read-from-a-file\n', 'ends-with-a-space ', '']) {
+      const outcome = await startHttpEndpoint({ node, logger: silentLogger, listen: '127.0.0.1:0', token }).then(
+        (open) => open.close(),
+        (error: Error) => error.message,
+      );
+      expect(outcome, token).to.match(/^http\.token must/);
+    }
+  });
+
   it('on a non-loopback address, without a token, requires a client certificate that is not denied', async () => {
     const dir = temporaryDirectory();
     await initCertificates({ dir, directors: 1, workers: 0 });
