@@ -38,6 +38,7 @@ export {
   plural,
   summarizeProblems,
   type Warning,
+  whatAndWhen,
 } from './diagnosis/problem.js';
 export { FREE_SPACE } from './diagnosis/storage.js';
 export { type DirectorAnswer, DirectorClient, type NodeAnswer, type NodeReport } from './director-client.js';

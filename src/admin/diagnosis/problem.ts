@@ -50,13 +50,22 @@ export function formatSize({ answering }: Survey): string {
 }
 
 /** One line for a terminal, and a second one with the latest error of failing calls. */
-export function formatProblem(label: string, { what, todo, sinceMs, calls }: Warning, wallMs: number): string {
-  const ago = (atMs: number): string => `${formatDuration(Math.max(0, wallMs - atMs))} ago`;
-  const line = escapeText(`${label}: ${what}${sinceMs === undefined ? '' : ` (began ${ago(sinceMs)})`}: ${todo}`);
+export function formatProblem(label: string, problem: Warning, wallMs: number): string {
+  const { todo, calls } = problem;
+  const line = escapeText(`${label}: ${whatAndWhen(problem, wallMs)}: ${todo}`);
   if (calls === undefined) return line;
   const { worker, atMs, code, message = '(only administrators see its message)' } = calls.latest;
-  const latest = `the latest on ${worker}, ${ago(atMs)}: ${code}: ${message}`;
+  const latest = `the latest on ${worker}, ${ago(atMs, wallMs)}: ${code}: ${message}`;
   return `${line}\n  ${calls.failed} of ${calls.total} recent calls have failed, ${escapeText(latest)}`;
+}
+
+/** What is wrong and, if that is known, since when. */
+export function whatAndWhen({ what, sinceMs }: Warning, wallMs: number): string {
+  return sinceMs === undefined ? what : `${what} (began ${ago(sinceMs, wallMs)})`;
+}
+
+function ago(atMs: number, wallMs: number): string {
+  return `${formatDuration(Math.max(0, wallMs - atMs))} ago`;
 }
 
 /** Shortens a list for human readers: of the problems with the same remedy, it keeps the first few and counts the rest. */

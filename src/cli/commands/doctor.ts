@@ -15,6 +15,7 @@ import {
   type Reach,
   type Survey,
   summarizeProblems,
+  whatAndWhen,
 } from '../../admin/index.js';
 import {
   certificateName,
@@ -69,7 +70,7 @@ async function clusterFindings(flags: DoctorFlags): Promise<Finding[]> {
       const links = await checkLinks(directors, survey, queried, queried.length < members.length);
       return [
         ...sampleSize(queried, members),
-        ...problemFindings(flags.json ? problems : summarizeProblems(problems)),
+        ...problemFindings(flags.json ? problems : summarizeProblems(problems), wallMs),
         ...warnings.map(({ what, todo }) => warning('cluster', what, todo)),
         ...checkCluster(survey, members, wallMs, reports),
         ...links,
@@ -195,10 +196,11 @@ function sampleSize(queried: readonly ClusterMember[], members: readonly Cluster
   ];
 }
 
-function problemFindings(problems: readonly Problem[]): Finding[] {
+export function problemFindings(problems: readonly Problem[], wallMs: number): Finding[] {
   if (problems.length === 0) return [ok('cluster', 'no problems found')];
-  return problems.map(({ what, todo, state }) => {
-    return { check: 'cluster', state: state === 'down' ? 'failed' : 'warning', found: what, todo };
+  return problems.map((problem) => {
+    const state = problem.state === 'down' ? 'failed' : 'warning';
+    return { check: 'cluster', state, found: whatAndWhen(problem, wallMs), todo: problem.todo };
   });
 }
 

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { ClusterMember, DirectorClient, Survey } from '../../../../src/admin/index.js';
 import { RpcError } from '../../../../src/base/index.js';
-import { checkLinks, linksFrom } from '../../../../src/cli/commands/doctor.js';
+import { checkLinks, linksFrom, problemFindings } from '../../../../src/cli/commands/doctor.js';
 
 function adviceFor(why: string, trafficClass: 'control' | 'bulk' = 'control'): string | undefined {
   return linksFrom('d1', [{ to: 'w1', problems: [{ trafficClass, address: '10.0.0.2:2', why }] }])[0]?.todo;
@@ -43,5 +43,13 @@ describe('The advice of flotilla doctor for a failed link', () => {
 
   it('names the firewall if nothing answers', () => {
     expect(adviceFor('no answer: no connection within 1000 ms')).to.match(/^allow UDP and TCP/);
+  });
+});
+
+describe('The problems in flotilla doctor', () => {
+  it('say when they began, if that is known', () => {
+    const problem = { state: 'degraded', what: 'calls fail', todo: 'fix them' } as const;
+    const findings = problemFindings([{ ...problem, sinceMs: 0 }, problem], 90_000);
+    expect(findings.map(({ found }) => found)).to.deep.equal(['calls fail (began 1 min 30 s ago)', 'calls fail']);
   });
 });
