@@ -12,7 +12,11 @@ export function Methods(props: {
   const { methods, failing, sample } = props;
   const scope = sample === undefined ? '' : `calls on ${sample}, `;
   return (
-    <Panel id="methods" title="Methods" note={`${scope}last few minutes, times in ms`}>
+    <Panel
+      id="methods"
+      title="Methods"
+      note={`${scope}last few minutes, times in ms; Failed includes callers' mistakes`}
+    >
       {methods.length === 0 && <p class="note">No worker serves a method.</p>}
       <Table columns={['Method', 'Workers', 'Calls', 'Failed', 'p50', 'p99']}>
         {methods.map((method) => (

@@ -214,6 +214,7 @@ export class Attempt {
       fairnessKey,
       timeoutMs,
       isChild: this.order.isChild === true,
+      isRetry: attempt > 1,
       batchSizeMax: this.order.isUnbatched === true ? 1 : this.order.batchSizeMax,
     };
   }

@@ -6,6 +6,8 @@ import { type CallerFacts, type OnRead, observedCaller } from './observed-caller
 export class JobCall {
   /** Whether it may use the slot of a parent. */
   readonly isChild: boolean;
+  /** Whether the job has had an earlier attempt. */
+  readonly isRetry: boolean;
   /** Set after a failed batch. It then shares one of at most this size, and only with jobs that have the same limit. */
   readonly batchSizeMax: number | undefined;
   /** Returns why its submitter may not make the call now, if so. @internal */
@@ -32,7 +34,7 @@ export class JobCall {
   private hasStarted = false;
 
   constructor(
-    { isChild, batchSizeMax, onRead }: Pick<JobCall, 'isChild' | 'batchSizeMax' | 'onRead'>,
+    { isChild, isRetry, batchSizeMax, onRead }: Pick<JobCall, 'isChild' | 'isRetry' | 'batchSizeMax' | 'onRead'>,
     caller: CallerFacts,
     accessError?: () => RpcError | undefined,
   ) {
@@ -40,6 +42,7 @@ export class JobCall {
     this.caller = observedCaller(caller, onRead);
     this.onRead = onRead;
     this.isChild = isChild;
+    this.isRetry = isRetry;
     this.batchSizeMax = batchSizeMax;
   }
 

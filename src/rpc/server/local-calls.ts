@@ -124,7 +124,7 @@ export class LocalCalls {
   }
 }
 
-export interface LocalRequest extends Pick<JobCall, 'isChild' | 'batchSizeMax' | 'onRead'>, LocalInput {
+export interface LocalRequest extends Pick<JobCall, 'isChild' | 'isRetry' | 'batchSizeMax' | 'onRead'>, LocalInput {
   readonly method: string;
   readonly peer: CallPeer;
   /** Returns an error while a certificate in whose name the call is made is on the deny list, or once the call is withdrawn. */

@@ -65,6 +65,8 @@ function recordFault(call: ServerCall, ending: Ending, error: RpcError): void {
     // Many streams end only when their reader leaves, or at the deadline that it has chosen.
     if (call.hasBegun && definition.kind !== 'unary') faults.excused++;
   } else if (isFault(error, definition)) {
+    // One bad job is a single failure, however often it is retried.
+    if (call.jobCall?.isRetry === true) return;
     faults.record(error, call.host.clock.wallMs(), ending === 'failed' ? call : undefined);
   } else if (call.hasBegun) faults.excused++;
 }

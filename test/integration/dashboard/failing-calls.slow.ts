@@ -33,6 +33,7 @@ const Shop = defineService('shop', {
   pay: unary<void, void>(),
   refund: unary<void, void>(),
   ship: unary<void, void>(),
+  resend: unary<void, void>({ idempotent: true }),
   list: serverStream<void, number>(),
   upload: clientStream<number, void>(),
   score: batched<number, number>({ sizeMax: 4 }),
@@ -51,6 +52,7 @@ const shop = implement(Shop, {
   pay: () => fail('shop.pay'),
   refund: () => fail('shop.refund'),
   ship: async () => fail('shop.ship'),
+  resend: () => fail('shop.resend'),
   async *list() {
     yield 1;
     fail('shop.list');
@@ -145,6 +147,13 @@ describe('failing calls in a cluster', () => {
       expect(calls?.latest.failureId).to.match(/^[0-9a-f]{16}$/);
     });
   }
+
+  it('does not report one job whose attempts all fail', async () => {
+    const job = await jobs(client).service(Shop).resend(undefined, { attempts: 3 });
+    await job.result().catch(() => undefined);
+    expect(await job.status()).to.include({ state: 'failed', failedAttempts: 3 });
+    expect((await diagnosisOf('shop.resend')).calls).to.equal(undefined);
+  });
 
   it('reports timeouts', async () => {
     while ((await diagnosisOf('shop.hang')).calls === undefined) {
