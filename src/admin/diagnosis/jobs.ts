@@ -38,13 +38,13 @@ function unservedProblem({ method, filter, waiting, missing, unservedMs }: Unser
     return {
       sinceMs,
       what: `${jobs} for \`${method}\` with ${which}, which no worker matches`,
-      todo: 'start a worker with matching --tags, or cancel the jobs if they are obsolete: `flotilla jobs cancel`',
+      todo: `start a worker with matching --tags, or cancel those jobs if they are obsolete: \`flotilla jobs cancel ${method} ID\``,
     };
   }
   return {
     sinceMs,
     what: `${jobs} for \`${method}\`, which no worker serves`,
-    todo: 'start a worker with it; if it was renamed, add this name to its `earlierNames`; or cancel the jobs if they are obsolete: `flotilla jobs cancel METHOD --all waiting`',
+    todo: `start a worker with it; if it was renamed, add this name to its \`earlierNames\`; or cancel the jobs if they are obsolete: \`flotilla jobs cancel ${method} --all waiting\``,
   };
 }
 

@@ -325,6 +325,8 @@ function linkAdvice(from: string, to: string, { trafficClass, address, why }: Re
   const load = `check the load on its machine and on ${from}`;
   if (showsSlowPeer(why)) return `${to} is reachable, but slow or paused: ${load}`;
   if (why.includes('certificate')) return certificateAdvice(why);
+  if (why.includes('ECONNREFUSED'))
+    return `nothing listens at ${address}: start ${to}, or correct the address that it advertises`;
   const firewall = `allow UDP and TCP to and from ${address}`;
   // The other classes are only tried after a control ping has succeeded.
   const isLate = trafficClass !== 'control' && why.includes(' in time');

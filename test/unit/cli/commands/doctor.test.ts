@@ -41,6 +41,10 @@ describe('The advice of flotilla doctor for a failed link', () => {
     }
   });
 
+  it('names no firewall if the port is closed', () => {
+    expect(adviceFor('connect ECONNREFUSED 10.0.0.2:2')).to.match(/^nothing listens at 10.0.0.2:2: start w1/);
+  });
+
   it('names the firewall if nothing answers', () => {
     expect(adviceFor('no answer: no connection within 1000 ms')).to.match(/^allow UDP and TCP/);
   });
