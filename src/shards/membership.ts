@@ -1,4 +1,4 @@
-import { isPermanentRejection, onAbort, pause, RpcError } from '../base/index.js';
+import { isPermanentRejection, onAbort, pause, RpcError, type Timer, waitAtMost } from '../base/index.js';
 import type { Metadata, MetadataEntry, MetadataLease, MetadataMirror, Transaction } from '../metadata/index.js';
 import { NodeService } from '../node/index.js';
 import { methodRef } from '../rpc/index.js';
@@ -81,11 +81,15 @@ export abstract class Membership<Shard extends OwnedShard = OwnedShard, Fields e
    * Reads the owners. That has to happen under the lease, which is lost if the store begins a new history. Keys that were read
    * earlier could be of the former one.
    *
-   * @throws RpcError as `Metadata.mirror`; FlotillaError `FORMAT_UNSUPPORTED`
+   * @throws RpcError as `Metadata.mirror`; FlotillaError `FORMAT_UNSUPPORTED`; Error if the directors do not start the watch
    */
   async load(signal: AbortSignal): Promise<void> {
-    this.mirror = await this.metadata.mirror(this.owners.prefix, { signal });
-    this.catchUp(this.mirror);
+    const mirror = await this.metadata.mirror(this.owners.prefix, { signal });
+    this.mirror = mirror;
+    // The others would give up shards for a member that cannot see them become free.
+    const isWatching = mirror.isCurrent || (await waitAtMost(this.worker.clock, WATCH_MS, current(mirror), signal));
+    if (!isWatching) throw new Error(NO_WATCH);
+    this.catchUp(mirror);
   }
 
   /**
@@ -173,8 +177,22 @@ export abstract class Membership<Shard extends OwnedShard = OwnedShard, Fields e
     }
   }
 
+  /** A worker that has lost its watch keeps serving its shards under the lease, but can neither claim nor release one. */
   private async watchOwners(mirror: MetadataMirror): Promise<void> {
-    for await (const _ of mirror.changes()) if (!this.ended.signal.aborted) this.catchUp(mirror);
+    const { clock, logger } = this.worker;
+    const { name, subject } = this.attachment.settings;
+    const warn = (): void => logger.warn({ type: name, error: NO_WATCH }, `the worker cannot move ${subject}`);
+    let warning: Timer | undefined;
+    try {
+      for await (const _ of mirror.changes()) {
+        if (this.ended.signal.aborted) return;
+        this.catchUp(mirror);
+        warning?.cancel();
+        warning = mirror.isCurrent ? undefined : clock.setTimer(WATCH_MS, warn, { unref: true });
+      }
+    } finally {
+      warning?.cancel();
+    }
   }
 
   private catchUp({ entries, revision }: MetadataMirror): void {
@@ -287,6 +305,11 @@ export abstract class Membership<Shard extends OwnedShard = OwnedShard, Fields e
   }
 }
 
+/** Resolves when a director is sending the changes, or the mirror is closed. */
+async function current(mirror: MetadataMirror): Promise<void> {
+  for await (const _ of mirror.changes()) if (mirror.isCurrent) return;
+}
+
 const PING = methodRef(NodeService, 'ping');
 /** A handover must not wait behind the application's writes. */
 const WRITE = { priority: 'high' } as const;
@@ -294,3 +317,5 @@ const WRITE = { priority: 'high' } as const;
 const BATCH_MAX = 64;
 const RETRY_MS = 100;
 const PROBE_MS = 1_000;
+const WATCH_MS = 5_000;
+const NO_WATCH = `no director has accepted the watch of the owners for ${WATCH_MS} ms; they may be at their limit on watches`;
