@@ -108,6 +108,7 @@ export class PartitionHost extends ShardAttachment<PartitionMembership, Partitio
     for (const timer of this.drainTimers) timer.cancel();
     // Otherwise the worker would claim its partitions again.
     this.drainEndMs ??= clock.nowMs();
+    this.onCallsEnded();
     this.membership?.wake();
     for (const partition of this.membership?.partitions ?? []) partition.close('its worker is closing');
     const waitMs = Math.max(this.drainEndMs - clock.nowMs(), CLOSE_MS);

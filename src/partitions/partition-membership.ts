@@ -9,6 +9,8 @@ import { agreeOnCount } from './stored-count.js';
 export interface MembershipHome extends PartitionHome, Pick<MembershipHost, 'drainEndMs'> {
   /** Set late in a drain, when the remaining partitions move all together. */
   readonly isHurried: boolean;
+  /** Set when the worker is about to close. */
+  readonly haveCallsEnded: boolean;
   /** @throws FlotillaError `SERVICE_INVALID` if the worker has another count */
   requireCount(clusterCount: number): void;
 }
@@ -55,7 +57,11 @@ export class PartitionMembership extends Membership<Partition, PartitionFields> 
   }
 
   protected onClaim(number: number, token: number | undefined): Partition | undefined {
-    return token === undefined ? undefined : new Partition(this.home, this, number, token);
+    if (token === undefined) return undefined;
+    const partition = new Partition(this.home, this, number, token);
+    // The claim was on its way. The worker would not wait for this partition's hooks before it revokes its lease.
+    if (this.home.haveCallsEnded) partition.close();
+    return partition;
   }
 
   protected plan(): Plan {

@@ -29,9 +29,9 @@ export abstract class ShardAttachment<Own extends Membership, Settings extends S
   readonly worker: WorkerHost;
   readonly settings: Settings;
   drainEndMs: number | undefined;
-  protected membership: Own | undefined;
   /** From then on, the worker accepts no calls for the shards that it has kept for them, because it is about to close. */
-  protected haveCallsEnded = false;
+  haveCallsEnded = false;
+  protected membership: Own | undefined;
   protected readonly stopping = new AbortController();
   protected readonly settled = Promise.withResolvers<void>();
   /** Resolves when the latest membership has ended and its lease is revoked. */

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import type { OwnedPartition } from '../../../src/partitions/index.js';
 import { defineService, implement, unary } from '../../../src/rpc/index.js';
 import type { Worker } from '../../../src/worker/index.js';
 import { expectOrderly, PartitionCluster, type RoomOptions, steadily } from './partition-cluster.js';
@@ -64,6 +65,33 @@ describe('partitions that no worker is left to take', () => {
     expect((await stop()).failures).to.deep.equal([]);
     expect(sim.events.filter(({ type, isAborted }) => type === 'closed' && !isAborted)).to.have.length(12);
     expectOrderly(sim);
+  });
+
+  it('are not borrowed again by a worker that is closed during its drain', async () => {
+    const onClose = ({ number }: OwnedPartition): Promise<void> => sim.sleep(100 * number);
+    const { sim, workers, scatter } = await start('closed', ['w1', 'w2'], { onClose });
+    const calls = [scatter('w1', 3_000), scatter('w1', 20_000)].map((call) => call.catch(() => undefined));
+    await sim.pass(100);
+    for (const worker of workers) void worker.drain();
+    expect(await sim.run(calls[0]!)).to.deep.equal([]);
+    const since = sim.events.length;
+    await sim.run(workers[0]!.close());
+    expect(sim.opensSince(since)).to.deep.equal([]);
+    expect(sim.events.filter(({ type }) => type === 'closed')).to.have.length(sim.opensSince(0).length);
+  });
+
+  it('are not opened by a worker whose claims arrive while it closes', async () => {
+    for (let delayMs = 0; delayMs < 40; delayMs += 4) {
+      const onClose = (): Promise<void> => sim.sleep(500);
+      const { sim, workers } = await start('late claims', ['w1', 'w2'], { onClose });
+      void workers[1]!.drain();
+      await sim.until(() => sim.events.some(({ type }) => type === 'closed'));
+      await sim.pass(delayMs);
+      await sim.run(workers[0]!.close());
+      const events = sim.events.filter(({ worker }) => worker === 'w1');
+      const count = (wanted: string): number => events.filter(({ type }) => type === wanted).length;
+      expect(count('closed'), `after ${delayMs} ms`).to.equal(count('opening'));
+    }
   });
 
   it('are not opened again before the backoff after a failure has ended', async () => {
