@@ -173,7 +173,7 @@ describe('the dashboard in a browser', () => {
       { input: {}, id: '<i>a\u202e</i>' },
       { input: {}, delayMs: '1h' },
     ]);
-    await text('#jobs tbody', /^sick\.fail 0100100<i>a\\u202e<\/i> failed, .*sick$/);
+    await text('#jobs tbody', /^sick\.fail 01001001 job: submitted with a delay, .*<i>a\\u202e<\/i> failed, .*sick$/);
   });
 
   it("opens a job from the failures, from a method's list and by its id", async () => {
