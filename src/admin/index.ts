@@ -30,6 +30,7 @@ export {
 export { certificateAdvice } from './diagnosis/certificates.js';
 export { type Diagnosis, diagnose, type Observation } from './diagnosis/diagnose.js';
 export { isStarved, partitionedPairs } from './diagnosis/nodes.js';
+export { ABSENCE_TYPES, eventsAbout } from './diagnosis/onset.js';
 export {
   formatProblem,
   formatSize,

@@ -30,8 +30,9 @@ function certificate(
   if (!isOver && leafMs - wallMs > WARN_BEFORE_MS) return [];
   const state = isOver ? stateOnceExpired : 'degraded';
   const when = isOver ? 'has expired' : `expires in ${formatDuration(notAfterMs - wallMs)}`;
-  if (issuer === undefined) return [{ state, what: `the certificate of ${node} ${when}`, todo: RENEW }];
-  return [{ state, what: `${certificateName(issuer)} of ${node} ${when}`, todo: issuerAdvice(issuer) }];
+  const sinceMs = isOver ? notAfterMs : undefined;
+  if (issuer === undefined) return [{ state, what: `the certificate of ${node} ${when}`, todo: RENEW, sinceMs }];
+  return [{ state, what: `${certificateName(issuer)} of ${node} ${when}`, todo: issuerAdvice(issuer), sinceMs }];
 }
 
 /** Many nodes have the same CA, so they share one line. */

@@ -4,6 +4,7 @@ import type { ClusterMember, GroupMember } from '../cluster-service.js';
 import type { NodeReport } from '../director-client.js';
 import { certificateAdvice } from './certificates.js';
 import { partitionedPairs, starvedNodes } from './nodes.js';
+import { ABSENCE_TYPES, onsetMs } from './onset.js';
 import type { Problem } from './problem.js';
 
 /** Addresses at which a director of another cluster answers. */
@@ -21,7 +22,7 @@ export function foreignDirectors({ answering, silent }: Survey, [view]: readonly
   });
 }
 
-export function leaderless({ group }: GroupView): Problem[] {
+export function leaderless(survey: Survey, { group }: GroupView): Problem[] {
   if (group.leader !== undefined) return [];
   const voters = group.members.filter(({ role }) => role === 'voter').length;
   const needed = Math.floor(voters / 2) + 1;
@@ -30,29 +31,34 @@ export function leaderless({ group }: GroupView): Problem[] {
       state: 'down',
       what: `no leader of group ${group.name}, so it accepts no writes`,
       todo: `${needed} of its ${voters} voters must be running and reach one another; start the missing ones; only if most have lost their data, see "Recovering from quorum loss" in the book`,
+      sinceMs: onsetMs(survey, `group ${group.name}`, ['leaderless']),
     },
   ];
 }
 
 export function silentDirectors(
-  { answering, silent }: Survey,
+  survey: Survey,
   views: readonly GroupView[],
   members: readonly ClusterMember[],
 ): Problem[] {
+  const { answering, silent } = survey;
   const directors = views[0]?.group.members ?? [];
   const hasQuorum = views.every(({ leader }) => leader !== undefined);
   return directors
     .filter(({ node }) => !answering.some(({ status }) => status.id === node))
-    .flatMap(({ node, address = 'an unknown address', silentMs = 0 }): Problem | [] => {
+    .flatMap(({ node, address = 'an unknown address', match = 0, silentMs = 0 }): Problem | [] => {
+      // A leader that has never received anything from a member counts its silence from the election.
+      const leader = match > 0 && silentMs > PARTITIONED_MS ? views[0]?.leader : undefined;
+      const sinceMs = leader ? leader.status.wallMs - silentMs : onsetMs(survey, `director ${node}`, ABSENCE_TYPES);
       const error = silent.find((each) => each.address === address)?.error;
       if (error?.reason === 'CLUSTER_MISMATCH') return [];
       if (error?.reason === 'UNAUTHENTICATED') {
         const what = `director ${node} cannot be queried: ${error.message}`;
-        return { state: 'degraded', what, todo: certificateAdvice(error.message) };
+        return { state: 'degraded', what, todo: certificateAdvice(error.message), sinceMs };
       }
       if (error !== undefined && showsSlowPeer(error.message)) {
         const what = `director ${node} at ${address} does not answer in time, but its process exists`;
-        return { state: 'degraded', what, todo: CHECK_LOAD };
+        return { state: 'degraded', what, todo: CHECK_LOAD, sinceMs };
       }
       if (members.some(({ id, role, liveness }) => id === node && role === 'director' && liveness === 'alive')) {
         const what = `director ${node} at ${address} is alive, but does not answer here`;
@@ -63,7 +69,7 @@ export function silentDirectors(
       const isGone = hasQuorum && silentMs > GONE_MS;
       const removal = isGone ? `; only if its data is lost, \`flotilla member remove ${node}\`` : '';
       const todo = `start it, or, if it runs, ${CHECK_LOAD}${removal}`;
-      return { state: 'degraded', what: `director ${node} at ${address} does not answer`, todo };
+      return { state: 'degraded', what: `director ${node} at ${address} does not answer`, todo, sinceMs };
     });
 }
 

@@ -52,13 +52,15 @@ export function oldBackups({ answering }: Survey, wallMs: number): Problem[] {
   if (backups === undefined) return [];
   const { last, failure, intervalMs } = backups;
   const age = last === undefined ? 'there is none yet' : `the last one is ${formatDuration(wallMs - last.atMs)} old`;
+  // Only the last failure is kept, so the problem is dated to when the missing backup was due.
+  const sinceMs = last && Math.min(last.atMs + intervalMs, failure?.atMs ?? wallMs);
   if (failure !== undefined) {
     const what = `the scheduled backup at director ${failure.director} has failed, and ${age}`;
-    return [{ state: 'degraded', what, todo: failure.message }];
+    return [{ state: 'degraded', what, todo: failure.message, sinceMs }];
   }
   if (last === undefined || wallMs - last.atMs < 2 * intervalMs + BACKUP_GRACE_MS) return [];
   const todo = 'start a director with the `backup` options';
-  return [{ state: 'degraded', what: `scheduled backups have stopped: ${age}`, todo }];
+  return [{ state: 'degraded', what: `scheduled backups have stopped: ${age}`, todo, sinceMs }];
 }
 
 export const FREE_SPACE = 'free space on that disk (keep all log and snapshot files)';

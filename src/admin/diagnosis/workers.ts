@@ -2,6 +2,7 @@ import type { Survey } from '../ask-directors.js';
 import type { ClusterMember, WorkerRestart } from '../cluster-service.js';
 import { groupBy } from '../group-by.js';
 import { certificateAdvice } from './certificates.js';
+import { onsetMs } from './onset.js';
 import { type Problem, plural } from './problem.js';
 
 /** Workers that keep restarting without a drain. The directors count the restarts; see `WorkerRestart`. */
@@ -53,7 +54,8 @@ export function lostWorkers({ answering }: Survey, wallMs: number): Problem[] {
   return [...rejected, { state: 'degraded', what, todo, sinceMs: wallMs - agoMs }];
 }
 
-export function workersIn({ answering }: Survey, members: readonly ClusterMember[]): Problem[] {
+export function workersIn(survey: Survey, members: readonly ClusterMember[]): Problem[] {
+  const { answering } = survey;
   const workers = members.filter(({ role }) => role === 'worker');
   const todo = 'start one: `flotilla worker`';
   // A cluster that replaces etcd needs no workers.
@@ -72,11 +74,12 @@ export function workersIn({ answering }: Survey, members: readonly ClusterMember
       state: 'degraded',
       what: `worker ${id} at ${address} is ${liveness}: it answers late or not at all`,
       todo: 'check the load on its machine, and `flotilla top`',
+      sinceMs: onsetMs(survey, `worker ${id}`, ['suspected']),
     }));
 }
 
 /** A shared dependency can make many workers unready, so those with the same reason share one line. */
-export function unreadyWorkers(members: readonly ClusterMember[]): Problem[] {
+export function unreadyWorkers(survey: Survey, members: readonly ClusterMember[]): Problem[] {
   const active = members.filter(({ role, state }) => role === 'worker' && state === 'active');
   const isDown = active.every(({ unready }) => unready !== undefined);
   return [...groupBy(active, ({ unready }) => unready)].map(([reason, [{ id }, ...others]]) => {
@@ -86,6 +89,7 @@ export function unreadyWorkers(members: readonly ClusterMember[]): Problem[] {
       state: isDown ? 'down' : 'degraded',
       what: `${who} not ready (${reason})`,
       todo: "see the worker's log and fix the cause; it then takes work again automatically",
+      sinceMs: onsetMs(survey, `worker ${id}`, ['unready']),
     };
   });
 }

@@ -77,7 +77,7 @@ describe('scheduled backups of real directors', () => {
     await statusUntil(({ backups }) => backups?.failure !== undefined);
     const said = await directors.output(['status']);
     expect(said.split('\n\n')[0]).to.match(
-      /^DEGRADED: the scheduled backup at director d\d has failed, and the last one is .* old: .*the bucket is gone$/m,
+      /^DEGRADED: the scheduled backup at director d\d has failed, and the last one is .* old \(began .* ago\): .*the bucket is gone$/m,
     );
   });
 });

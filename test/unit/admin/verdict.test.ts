@@ -47,7 +47,9 @@ describe('the verdict of flotilla status', () => {
   });
 
   it('names the CA if it has expired, or if renewing an expiring certificate would not help', () => {
-    expect(verdict(withCa(-1, 90))).to.match(/^DEGRADED: the root CA .* d1 has expired: renew or replace that CA/);
+    expect(verdict(withCa(-1, 90))).to.match(
+      /^DEGRADED: the root CA .* d1 has expired \(began 1 d 0 h ago\): renew or replace that CA/,
+    );
     expect(verdict(withCa(3, 3)))
       .to.match(/^DEGRADED: the root CA .* expires in 3 d/)
       .and.not.include('--renew');
@@ -77,8 +79,12 @@ describe('the verdict of flotilla status', () => {
       /^DEGRADED: no space on the disk of director d3: free space/,
     );
     const expired = director('d3', group(), { certificateNotAfterMs: WALL_MS - 1 });
-    expect(verdict([d1, d2, expired])).to.match(/^DEGRADED: the certificate of director d3 has expired: replace its/);
-    expect(verdict([expired])).to.match(/^DOWN: the certificate of director d3 has expired: replace its files/);
+    expect(verdict([d1, d2, expired])).to.match(
+      /^DEGRADED: the certificate of director d3 has expired \(began 1 ms ago\): replace its/,
+    );
+    expect(verdict([expired])).to.match(
+      /^DOWN: the certificate of director d3 has expired \(began 1 ms ago\): replace its files/,
+    );
     const ending = director('d3', group(), { certificateNotAfterMs: WALL_MS + 2 * DAY_MS });
     expect(verdict([d1, d2, ending])).to.match(/^DEGRADED: the certificate of director d3 expires in 2 d/);
     const deaf = director('d1', group({ role: 'leader' }, { silentMs: 9_000 }));
@@ -171,6 +177,35 @@ describe('the verdict of flotilla status', () => {
       `worker w2 at h:2 was removed, because ${denied('worker w2')}`,
     ]);
     for (const { todo } of problems) expect(todo).to.match(/^do not renew a revoked certificate/);
+  });
+
+  it('dates missing backups to when the first of them was due, not to the latest attempt', () => {
+    const sinceMs = (more: object) => {
+      const answering = IDS.map((id) => director(id, group(), { backups: { intervalMs: DAY_MS, ...more } }));
+      return problemsOf({ answering, silent: [] }, [WORKER], WALL_MS).map((problem) => problem.sinceMs);
+    };
+    const last = { director: 'd1', atMs: WALL_MS - 3 * DAY_MS, sizeBytes: 1 };
+    const failure = { director: 'd1', atMs: WALL_MS - 1_000, message: 'no such bucket' };
+    expect(sinceMs({ last, failure })).to.deep.equal([WALL_MS - 2 * DAY_MS]);
+    expect(sinceMs({ last })).to.deep.equal([WALL_MS - 2 * DAY_MS]);
+    expect(sinceMs({ failure })).to.deep.equal([undefined]);
+  });
+
+  it('dates the trouble of a worker by its latest event, if that shows the trouble', () => {
+    const sinceMs = (state: Partial<ClusterMember>, ...newestFirst: string[]) => {
+      const events = newestFirst.map((each, at) => {
+        const [id, type = ''] = each.split(' ');
+        return { id: String(at), atMs: WALL_MS - at, type, text: `worker ${id} has changed` };
+      });
+      const answering = [director('d1', group({ role: 'leader' }), { events }), ...healthy.slice(1)];
+      return problemsOf({ answering, silent: [] }, [{ ...WORKER, ...state }], WALL_MS)[0]?.sinceMs;
+    };
+    expect(sinceMs({ unready: 'hot' }, 'w10 unready', 'w1 unready', 'w1 recovered', 'w1 unready')).to.equal(
+      WALL_MS - 1,
+    );
+    expect(sinceMs({ unready: 'hot' }, 'w1 recovered', 'w1 unready')).to.equal(undefined);
+    expect(sinceMs({ liveness: 'suspected' }, 'w1 suspected', 'w1 joined')).to.equal(WALL_MS);
+    expect(sinceMs({ liveness: 'suspected' })).to.equal(undefined);
   });
 
   it('reports why a director cannot be queried', () => {
