@@ -11,7 +11,7 @@ import {
   WatchedRecords,
 } from '../../metadata/index.js';
 import { RecurringTask } from '../recurring-task.js';
-import { type EventDetails, type EventSources, followCluster } from './event-sources.js';
+import { addReturns, type EventDetails, type EventSink, type EventSources, followCluster } from './event-sources.js';
 
 export interface EventLogDependencies {
   readonly cluster: EventSources & {
@@ -35,6 +35,10 @@ export class EventLog {
   private readonly seen = new FairTable<number, SeenEvent>(EVENTS_MAX);
   private seenCount = 0;
   private readonly stops: readonly (() => void)[];
+  private readonly sink: EventSink = {
+    add: (type, text, details) => this.add({ atMs: this.deps.clock.wallMs(), type, text, ...details }),
+    latest: () => this.latest(),
+  };
   private isWriteScheduled = false;
   /** Since when another director is the leader. */
   private followingSinceMs: number | undefined;
@@ -53,10 +57,7 @@ export class EventLog {
       clock,
       logger,
     });
-    const stopSources = followCluster(cluster, clock, {
-      add: (type, text, details) => this.add({ atMs: clock.wallMs(), type, text, ...details }),
-      latest: () => this.latest(),
-    });
+    const stopSources = followCluster(cluster, clock, this.sink);
     this.onLeadership();
     this.stops = [stopSources, metadata.group.onLeadership(() => this.onLeadership())];
   }
@@ -100,7 +101,10 @@ export class EventLog {
   }
 
   private onStored(): void {
+    const { cluster, clock } = this.deps;
     for (const [id, event] of this.seen.entries()) if (this.isStored(event)) this.seen.delete(id);
+    // Each new leader stores its election, and followers may add earlier absences after that.
+    if (cluster.metadata.group.leadership.isLeading) addReturns(cluster, clock, this.sink);
     this.scheduleWrite();
   }
 

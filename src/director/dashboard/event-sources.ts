@@ -1,7 +1,7 @@
-import type { ClusterEvent, WorkerRestart } from '../../admin/index.js';
+import { ABSENCE_TYPES, type ClusterEvent, eventsAbout, type WorkerRestart } from '../../admin/index.js';
 import { type Clock, formatAddress, type NodeId, type Timer } from '../../base/index.js';
 import type { EventType } from '../../dashboard/index.js';
-import type { MembershipEvent } from '../../gossip/index.js';
+import type { GossipNode, MembershipEvent } from '../../gossip/index.js';
 import type { ClientReports, RegistryChange, RegistryStore, WorkerRecord } from '../../registry/index.js';
 import type { DirectorGossip } from '../gossip.js';
 import type { DirectorGroups } from '../groups/director-groups.js';
@@ -27,7 +27,7 @@ export interface EventDetails extends Pick<ClusterEvent, 'restart'> {
   readonly client?: string | undefined;
 }
 
-type AddEvent = (type: EventType, text: string, details?: EventDetails) => void;
+type AddEvent = (type: EventType, text: string, details?: EventDetails & { readonly atMs?: number }) => void;
 
 /** Where the events go. */
 export interface EventSink {
@@ -36,7 +36,8 @@ export interface EventSink {
 }
 
 /** Reports the cluster events that this director observes. Returns a function that stops it. */
-export function followCluster(cluster: EventSources, clock: Clock, { add, latest }: EventSink): () => void {
+export function followCluster(cluster: EventSources, clock: Clock, sink: EventSink): () => void {
+  const { add, latest } = sink;
   const { metadata: group } = cluster.groups;
   // A restart replays the log, which does not record when its changes happened.
   const addChange: AddEvent = (...event) => {
@@ -49,18 +50,51 @@ export function followCluster(cluster: EventSources, clock: Clock, { add, latest
     followEjections(cluster, clock, add),
     ...followKeys(cluster, addChange),
   ];
-  const onMembership = (event: MembershipEvent): void => {
-    // A director that has just started sees all others join.
-    if (event.type !== 'joined' || group.leadership.isLeading) addMembership(event, add);
-  };
   let hasEnded = false;
   void cluster.gossip.started().then((gossip) => {
-    if (gossip !== undefined && !hasEnded) stops.push(gossip.onEvent(onMembership));
+    if (gossip !== undefined && !hasEnded) stops.push(followMembers(cluster, gossip, clock, sink));
   });
   return () => {
     hasEnded = true;
     for (const stop of stops) stop();
   };
+}
+
+/**
+ * Reports the directors that are alive, although the events show them as absent. The leader may have been down itself
+ * when they returned.
+ */
+export function addReturns({ gossip }: EventSources, clock: Clock, { add, latest }: EventSink): void {
+  for (const { id, role, state } of gossip.node?.members() ?? []) {
+    if (role !== 'director' || state !== 'alive') continue;
+    const [last] = eventsAbout(latest(), `director ${id}`);
+    if (last === undefined || !ABSENCE_TYPES.includes(last.type)) continue;
+    // The clock of the director that recorded the absence may be ahead.
+    add('recovered', `director ${id} answers again`, { atMs: Math.max(clock.wallMs(), last.atMs + 1) });
+  }
+}
+
+/**
+ * After a restart of all directors, workers still spread accusations against the previous processes, which the new ones
+ * refute immediately. So a director that has just started reports only the accusations that last.
+ */
+function followMembers(cluster: EventSources, gossip: GossipNode, clock: Clock, sink: EventSink): () => void {
+  const startedMs = clock.nowMs();
+  return gossip.onEvent((event) => {
+    const { type } = event;
+    // A director that has just started sees all others join.
+    if (type === 'joined' && !cluster.groups.metadata.leadership.isLeading) return;
+    const isDoubtful = 'member' in event && event.member.role === 'director' && clock.nowMs() - startedMs < STARTUP_MS;
+    if (isDoubtful && (type === 'suspected' || type === 'failed')) {
+      const { member, atMs } = event;
+      const addIfUnrefuted = (): void => {
+        if (gossip.member(member.id)?.incarnation !== member.incarnation) return;
+        addMembership(event, (kind, text) => sink.add(kind, text, { atMs }));
+      };
+      clock.setTimer(REFUTATION_MS, addIfUnrefuted, { unref: true });
+    } else if (isDoubtful && type === 'recovered') addReturns(cluster, clock, sink);
+    else addMembership(event, sink.add);
+  });
 }
 
 function followLeaders({ groups }: EventSources, add: AddEvent): (() => void)[] {
@@ -178,5 +212,8 @@ function addMembership(event: MembershipEvent, add: AddEvent): void {
   else if (event.type === 'left') add('left', `${name} left`);
 }
 
+/** Workers find restarted directors within this time. */
+const STARTUP_MS = 60_000;
+const REFUTATION_MS = 2_000;
 const EJECTIONS_PER_BATCH = 5;
 const EJECTION_BATCH_MS = 30_000;

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { ClusterService, type ClusterStatus } from '../../../src/admin/index.js';
+import { ClusterService, type ClusterStatus, eventsAbout } from '../../../src/admin/index.js';
 import { pause } from '../../../src/base/index.js';
 import type { Director } from '../../../src/director/index.js';
 import { RegistryService } from '../../../src/registry/index.js';
@@ -53,14 +53,24 @@ class EventCluster extends SimulatedCluster {
     return first.filter((event) => event.type === type).reverse();
   }
 
-  crashLoops(...workers: readonly string[]) {
+  /** The problems whose text includes `text`, with these workers registered. */
+  problems(text: string, ...workers: readonly string[]) {
     const answering = this.running.map((director) => ({ address: director.id, status: director.status() }));
     const members = workers.map(
       (id) => ({ id, role: 'worker', address: '', state: 'active', tags: {}, methods: [] }) as const,
     );
     return problemsOf({ answering, silent: [] }, members, this.clock.wallMs()).filter(({ what }) =>
-      what.includes('crash'),
+      what.includes(text),
     );
+  }
+
+  crashLoops(...workers: readonly string[]) {
+    return this.problems('crash', ...workers);
+  }
+
+  /** The types of the events about a director, newest first. */
+  history({ id }: Director): string[] {
+    return eventsAbout(this.leader.status().events ?? [], `director ${id}`).map(({ type }) => type);
   }
 }
 
@@ -160,4 +170,95 @@ describe('an outage of the directors', () => {
     expect(cluster.events('elected')).to.have.length.above(1);
     expect(cluster.events('outage')).to.deep.equal([]);
   });
+});
+
+describe('the start of a problem', () => {
+  it('is known for lost directors and a lost leader, until the last witness restarts', async () => {
+    const cluster = await EventCluster.start(3);
+    await cluster.pass(10_000);
+    const { leader } = cluster;
+    const [follower, survivor] = cluster.running.filter((each) => each !== leader) as [Director, Director];
+    const sinceMs = (text: string) => cluster.problems(text).map((problem) => problem.sinceMs);
+    cluster.stop(follower);
+    const firstMs = cluster.clock.wallMs();
+    await cluster.pass(MINUTE_MS);
+    expect(sinceMs(`director ${follower.id}`)[0]).to.be.within(firstMs - 1_000, firstMs);
+    cluster.stop(leader);
+    const secondMs = cluster.clock.wallMs();
+    await cluster.pass(MINUTE_MS);
+    expect(sinceMs(`director ${follower.id}`)[0]).to.be.within(firstMs, firstMs + 5_000);
+    expect(sinceMs(`director ${leader.id}`)[0]).to.be.within(secondMs, secondMs + 5_000);
+    expect(sinceMs('no leader')[0]).to.be.within(secondMs, secondMs + 5_000);
+
+    cluster.stop(survivor);
+    const restarted = await cluster.run(cluster.restarted(Number(survivor.id.slice(1)), 3));
+    void restarted.begin();
+    cluster.running.push(restarted);
+    await cluster.pass(MINUTE_MS);
+    expect([...sinceMs('no leader'), ...sinceMs(`director ${leader.id}`)]).to.deep.equal([undefined, undefined]);
+  });
+
+  it('is not moved to a later election', async () => {
+    const cluster = await EventCluster.start(3);
+    await cluster.pass(10_000);
+    const lost = cluster.running.find((each) => each !== cluster.leader) as Director;
+    cluster.stop(lost);
+    const lostMs = cluster.clock.wallMs();
+    await cluster.pass(MINUTE_MS);
+    const numbers = cluster.running.map(({ id }) => Number(id.slice(1)));
+    for (const director of cluster.running) cluster.stop(director);
+    await cluster.restart(...numbers);
+    expect(cluster.problems(`director ${lost.id}`)[0]?.sinceMs).to.be.within(lostMs, lostMs + 5_000);
+    expect(cluster.history(lost)[0]).to.equal('failed');
+  });
+});
+
+describe('a director that was declared dead', () => {
+  it('recovers in the events if a restarted director wins the election', async () => {
+    const cluster = await EventCluster.start(3);
+    await cluster.pass(10_000);
+    const survivor = cluster.leader;
+    const lost = cluster.running.filter((each) => each !== survivor);
+    for (const director of lost) {
+      cluster.stop(director);
+      await cluster.pass(30_000);
+    }
+    // The survivor loses the election, but learns of it in time to store what it has seen.
+    cluster.pause(survivor);
+    cluster.clock.setTimer(3_000, () => cluster.resume(survivor));
+    await cluster.restart(...lost.map(({ id }) => Number(id.slice(1))));
+    expect(cluster.leader).not.to.equal(survivor);
+    for (const director of lost) {
+      const [latest, ...earlier] = cluster.history(director);
+      expect(latest, director.id).to.be.oneOf(['recovered', 'joined']);
+      expect(earlier.slice(0, 2)).to.deep.equal(['failed', 'suspected']);
+    }
+  });
+
+  it('recovers in the events if no witness of its death is left', async () => {
+    const cluster = await EventCluster.start(3);
+    await cluster.pass(2 * MINUTE_MS);
+    const lost = cluster.running.find((each) => each !== cluster.leader) as Director;
+    cluster.stop(lost);
+    await cluster.pass(MINUTE_MS);
+    for (const director of cluster.running) cluster.stop(director);
+    await cluster.restart(1, 2, 3);
+    expect(cluster.history(lost).slice(0, 3)).to.deep.equal(['recovered', 'failed', 'suspected']);
+  });
+});
+
+describe('a restart of all directors', () => {
+  for (const downMs of [10_000, 17_000, 20_000]) {
+    it(`records nothing that workers still gossip about the processes of ${downMs} ms ago`, async () => {
+      const cluster = await EventCluster.start(3);
+      const workers = ['w0', 'w1'].map((id) => cluster.gossipingWorker(id, 3));
+      await cluster.run(Promise.all(workers.map((worker) => worker.membership())));
+      await cluster.pass(10_000);
+      for (const director of cluster.running) cluster.stop(director);
+      await cluster.pass(downMs);
+      await cluster.restart(1, 2, 3);
+      await cluster.pass(10_000);
+      expect(['suspected', 'failed', 'recovered'].flatMap((type) => cluster.events(type))).to.deep.equal([]);
+    });
+  }
 });
