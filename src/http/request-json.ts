@@ -11,7 +11,7 @@ export function parseRequestJson(source: Uint8Array | string): unknown {
   const text = typeof source === 'string' ? source : decodeText(source);
   const json: unknown = JSON.parse(text);
   const message = fromJsonForm(json);
-  rejectLosses(text);
+  if (countSafeKeys(json) !== countKeysAtMost(text)) rejectLosses(text);
   return message;
 }
 
@@ -23,6 +23,27 @@ export function decodeText(bytes: Uint8Array): string {
   } catch {
     throw new TypeError('it is not valid UTF-8');
   }
+}
+
+/** The number of keys at all depths, or `NaN` if a number may have been rounded. */
+function countSafeKeys(json: unknown): number {
+  if (typeof json === 'number') return Math.abs(json) <= Number.MAX_SAFE_INTEGER ? 0 : Number.NaN;
+  if (typeof json !== 'object' || json === null) return 0;
+  let count = 0;
+  if (Array.isArray(json)) for (const item of json) count += countSafeKeys(item);
+  else
+    for (const key in json)
+      if (Object.hasOwn(json, key)) count += 1 + countSafeKeys((json as Record<string, unknown>)[key]);
+  return count;
+}
+
+/** Counts the colons after a quote or white space. If parsing has given as many keys, no key occurs twice. */
+function countKeysAtMost(text: string): number {
+  let count = 0;
+  for (let at = text.indexOf(':'); at >= 0; at = text.indexOf(':', at + 1)) {
+    if (text.charCodeAt(at - 1) <= QUOTE) count++;
+  }
+  return count;
 }
 
 /** An object whose end the scan has not reached. */
@@ -115,4 +136,6 @@ function significantDigits(literal: string): string {
 }
 
 const UTF8 = new TextDecoder('utf-8', { fatal: true });
+/** All white space has lower codes. */
+const QUOTE = 0x22;
 const NUMBER = /[-+.\deE]+/y;

@@ -1,4 +1,4 @@
-import { fromJsonForm, toJsonForm } from './json-form.js';
+import { parseMessage, stringifyMessage } from './json-form.js';
 
 /** The messages of a client stream, which its call owns. */
 export interface Inputs {
@@ -54,7 +54,7 @@ export function openInputs(input: unknown): Inputs {
 /** Copies a message that is encoded later, because the caller may change it meanwhile. Bytes are too costly to copy this way. */
 export function copyOf(message: unknown): unknown {
   try {
-    return ArrayBuffer.isView(message) ? message : fromJsonForm(toJsonForm(message));
+    return ArrayBuffer.isView(message) ? message : parseMessage(stringifyMessage(message));
   } catch {
     // It is a promise, or its call fails with the same error.
     return message;

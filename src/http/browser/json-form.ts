@@ -19,12 +19,12 @@ export function parseMessage(text: string): unknown {
   return fromJsonForm(JSON.parse(text));
 }
 
-/** @throws TypeError that names the path of a value that no message can hold */
+/** Copies only what differs from its JSON form. @throws TypeError that names the path of a value that no message can hold */
 export function toJsonForm(message: unknown): unknown {
   return convertMessage(message, toJsonValue);
 }
 
-/** @throws TypeError that names the path of an invalid value */
+/** Copies only what contains a tag. @throws TypeError that names the path of an invalid value */
 export function fromJsonForm(json: unknown): unknown {
   return convertMessage(json, fromJsonValue);
 }
@@ -36,11 +36,11 @@ function toJsonValue(value: unknown, convert: Convert): unknown {
   if (Object.is(value, -0)) return { $number: '-0' };
   if (typeof value === 'number') return Number.isFinite(value) ? value : { $number: String(value) };
   if (typeof value !== 'object') throw new TypeError(`a ${typeof value} cannot be sent`);
+  if (isPlain(value)) return Array.isArray(value) ? convertItems(value, convert) : toJsonObject(value, convert);
   const type = typeOf(value);
   if (type === 'Uint8Array') return { $bytes: (value as Uint8Array).toBase64() };
   if (ArrayBuffer.isView(value) && TYPED_ARRAY.test(`$${type}`)) {
-    const { buffer, byteOffset, byteLength } = value;
-    return { [`$${type}`]: new Uint8Array(buffer, byteOffset, byteLength).toBase64() };
+    return { [`$${type}`]: new Uint8Array(value.buffer, value.byteOffset, value.byteLength).toBase64() };
   }
   if (type === 'Date') return { $date: (value as Date).toISOString() };
   return toJsonContainer(value, type, convert);
@@ -58,9 +58,19 @@ function toJsonContainer(value: object, type: string, convert: Convert): unknown
   if (type === 'Map') {
     return { $map: Array.from(value as Map<unknown, unknown>, (entry, at) => entry.map((item) => convert(item, at))) };
   }
-  const entries = Object.entries(value).filter(([, item]) => item !== undefined);
-  const object = convertFields(entries, convert);
-  return tagOf(entries) === undefined ? object : { $object: object };
+  return toJsonObject(objectOf(Object.entries(value)), convert);
+}
+
+/** Whether an array or object has no class, and nothing else that changes how it is sent. */
+function isPlain(value: object): boolean {
+  const members = value as Fields;
+  if (members.toJSON || members[Symbol.asyncIterator] || members[Symbol.toStringTag]) return false;
+  return Object.getPrototypeOf(value) === (members[Symbol.iterator] ? Array : Object).prototype;
+}
+
+function toJsonObject(object: object, convert: Convert): object {
+  const converted = convertFields(object, convert);
+  return tagOf(object) === undefined ? converted : { $object: converted };
 }
 
 /** Applies `convertValue` to a message, limits its depth, and adds the path to errors. */
@@ -87,15 +97,14 @@ export function invalidAt(path: Path, why: string): TypeError {
 }
 
 type Convert = (item: unknown, key: string | number) => unknown;
-type Entries = readonly (readonly [string, unknown])[];
+type Fields = Record<PropertyKey, unknown>;
 
 function fromJsonValue(json: unknown, convert: Convert): unknown {
   if (typeof json !== 'object' || json === null) return json;
-  if (Array.isArray(json)) return json.map(convert);
-  const entries = Object.entries(json);
-  const tag = tagOf(entries);
-  if (tag === undefined) return convertFields(entries, convert);
-  const content: unknown = entries[0]?.[1];
+  if (Array.isArray(json)) return convertItems(json, convert);
+  const tag = tagOf(json);
+  if (tag === undefined) return convertFields(json, convert);
+  const content: unknown = (json as Fields)[tag];
   if (tag === '$undefined' && content === true) return undefined;
   if (tag === '$date') return dateOf(content);
   const value = typeof content === 'string' ? fromText(tag, content) : fromCollection(tag, content, convert);
@@ -127,14 +136,14 @@ function dateOf(content: unknown): Date {
     const [, day, dayOfMonth, time, milliseconds = '', hours = '+00', minutes = '00'] = match;
     const date = new Date(`${day}T${time}${milliseconds}${hours}:${minutes}`);
     const dayExists = new Date(`${day}T00:00Z`).getUTCDate() === Number(dayOfMonth);
-    if (date.toJSON() !== null && dayExists) return date;
+    if (Number.isFinite(+date) && dayExists) return date;
   }
   throw new TypeError('$date must be a time that exists, with an offset, such as 2026-01-31T12:00:00.000Z (ISO 8601)');
 }
 
 function fromCollection(tag: string, content: unknown, convert: Convert): unknown {
   if (typeof content !== 'object' || content === null) return undefined;
-  if (!Array.isArray(content)) return tag === '$object' ? convertFields(Object.entries(content), convert) : undefined;
+  if (!Array.isArray(content)) return tag === '$object' ? convertFields(content, convert) : undefined;
   if (tag === '$set') return new Set(checkKeys(content.map(convert)));
   if (tag !== '$map' || !content.every((entry) => Array.isArray(entry) && entry.length === 2)) return undefined;
   const keys = checkKeys(content.map(([key], index) => convert(key, index)));
@@ -160,13 +169,43 @@ function checkKeys(keys: unknown[]): unknown[] {
   return keys;
 }
 
-function tagOf(entries: Entries): string | undefined {
-  const key = entries[0]?.[0] ?? '';
-  return entries.length === 1 && (TAG.test(key) || TYPED_ARRAY.test(key)) ? key : undefined;
+/** Returns the key of an object's only defined field, if that key is a tag. */
+function tagOf(object: object): string | undefined {
+  let tag: string | undefined;
+  for (const key in object) {
+    const item = (object as Fields)[key];
+    if (item === undefined || !Object.hasOwn(object, key)) continue;
+    if (tag || key[0] !== '$' || !(TAG.test(key) || TYPED_ARRAY.test(key))) return undefined;
+    tag = key;
+  }
+  return tag;
 }
 
-function convertFields(entries: Entries, convert: Convert): object {
-  return objectOf(entries.map(([key, item]) => [key, convert(item, key)]));
+/** Copies the array only if an item changes. */
+function convertItems(items: unknown[], convert: Convert): unknown[] {
+  let copy: unknown[] | undefined;
+  for (let at = 0; at < items.length; at++) {
+    const item = items[at];
+    const converted = convert(item, at);
+    if (converted === item) continue;
+    copy ??= [...items];
+    copy[at] = converted;
+  }
+  return copy ?? items;
+}
+
+/** Copies the object only if a field changes. A field that is `undefined` stays so, and `JSON.stringify` omits it. */
+function convertFields(object: object, convert: Convert): object {
+  let copy: Fields | undefined;
+  for (const key in object) {
+    const item = (object as Fields)[key];
+    if (item === undefined || !Object.hasOwn(object, key)) continue;
+    const converted = convert(item, key);
+    if (converted === item) continue;
+    copy ??= objectOf(Object.entries(object));
+    copy[key] = converted;
+  }
+  return copy ?? object;
 }
 
 function fromBase64(base64: string): Uint8Array<ArrayBuffer> {

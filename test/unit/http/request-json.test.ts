@@ -53,6 +53,15 @@ describe('the JSON of a request', () => {
     });
   }
 
+  it('rejects a repeated key whatever precedes its colon, and whatever the strings contain', () => {
+    for (const key of ['"a"', '"a" ', '"a"\n', '"a"\t', '"a"\r', '"\\\\"', '"__proto__"', '"7"']) {
+      for (const other of ['1', '"a:b"', '"\\":"', '" :"']) {
+        expect(() => parseRequestJson(`{${key}:${other},${key}:2}`), key + other).to.throw('occurs twice');
+        expect(parseRequestJson(`{${key}:${other}}`)).to.deep.equal(JSON.parse(`{${key}:${other}}`));
+      }
+    }
+  });
+
   it('is never read in the local time zone', () => {
     expect(() => parseRequestJson('{"$date":"2026-01-01T00:00:00"}')).to.throw('with an offset');
   });

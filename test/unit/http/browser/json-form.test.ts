@@ -2,6 +2,7 @@ import { deepStrictEqual } from 'node:assert';
 import { expect } from 'chai';
 import * as fc from 'fast-check';
 import { parseMessage, stringifyMessage } from '../../../../src/http/browser/index.js';
+import { fromJsonForm, toJsonForm } from '../../../../src/http/browser/json-form.js';
 
 const TAGS = ['$bytes', '$date', '$bigint', '$number', '$undefined', '$set', '$map', '$object', '$Int8Array'];
 
@@ -49,6 +50,17 @@ describe('the JSON form of messages', () => {
     }));
     const roundTrip = fc.property(message, (value) => deepStrictEqual(parseMessage(stringifyMessage(value)), value));
     await fc.assert(roundTrip, { numRuns: 300 });
+  });
+
+  it('copies only what differs from its JSON form, and changes neither', () => {
+    const message = { rows: [{ id: 1 }], times: [new Date(0)], ['__proto__']: 1n };
+    const json = toJsonForm(message) as typeof message;
+    const text = JSON.stringify(json);
+    const back = fromJsonForm(json) as typeof message;
+    deepStrictEqual(back, { rows: [{ id: 1 }], times: [new Date(0)], ['__proto__']: 1n });
+    deepStrictEqual(message, back);
+    expect(JSON.stringify(json)).to.equal(text);
+    expect(back.rows).to.equal(message.rows);
   });
 
   it('escapes an object that looks like a tag once its undefined fields are left out', () => {
