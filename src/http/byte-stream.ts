@@ -2,12 +2,14 @@
  * The upload of a byte stream, such as a file, from the browser client. Each chunk is an envelope, and Chromium's chunks have up
  * to 2 MiB. The gateway splits them instead of the client, because only it knows which ones fit in a message and must stay whole.
  */
+
 import { type ConnectEnvelope, readEnvelopes } from './browser/envelope.js';
 import { tooLarge } from './errors.js';
+import type { HttpRequest } from './http-message.js';
 import type { GatewaySettings } from './options.js';
 
 /** Returns the size that the browser client has declared, or `undefined` if the request is not a byte stream. */
-export function byteStreamSize({ headers }: Request): number | undefined {
+export function byteStreamSize({ headers }: HttpRequest): number | undefined {
   const digits = /connect\+json; bytes=(\d+)/.exec(headers.get('accept') ?? '')?.[1];
   return digits === undefined ? undefined : Number(digits);
 }

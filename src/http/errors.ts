@@ -13,6 +13,7 @@ import {
 import { isShed } from '../rpc/index.js';
 import type { ErrorJson } from './browser/gateway-error.js';
 import { toJsonForm } from './browser/json-form.js';
+import type { HttpResponse, ResponseHeaders } from './http-message.js';
 
 /** An error that the gateway itself raises. Its message is written for the HTTP client. */
 export class Rejection extends RpcError {
@@ -111,13 +112,13 @@ export function statusOf(error: RpcError): number {
   return (error instanceof Rejection ? error.status : undefined) ?? STATUS[error.code];
 }
 
-export function errorResponse(error: RpcError, headers: Headers): Response {
+export function errorResponse(error: RpcError, headers: ResponseHeaders): HttpResponse {
   const status = statusOf(error);
   if (error.retryAfterMs !== undefined) headers.set('retry-after', String(Math.ceil(error.retryAfterMs / 1_000)));
   if (status === 405 && !headers.has('allow')) headers.set('allow', 'POST');
   headers.set('cache-control', 'no-store');
   headers.set('content-type', 'application/json');
-  return new Response(JSON.stringify(errorJson(error)), { status, headers });
+  return { status, headers, body: Buffer.from(JSON.stringify(errorJson(error))) };
 }
 
 /** Whether `RpcError.from` created the error by wrapping another, such as a client interceptor's. */

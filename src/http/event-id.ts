@@ -3,8 +3,10 @@
  * difference from the request's input, which may be large: `HEAD.TAIL.MIDDLE`, the numbers of bytes that the JSON of both begins
  * and ends with, and the bytes between them in base64url.
  */
+
 import { stringifyMessage } from './browser/json-form.js';
 import { Rejection } from './errors.js';
+import type { HttpRequest } from './http-message.js';
 import { parseRequestJson } from './request-json.js';
 
 export class EventIds {
@@ -47,8 +49,8 @@ export class EventIds {
 }
 
 /** A page cannot set the header on a new `EventSource`, so it may use the query instead. */
-export function lastEventId({ headers, url }: Request): string | undefined {
-  return headers.get('last-event-id') || new URL(url).searchParams.get('lastEventId') || undefined;
+export function lastEventId({ headers, url }: HttpRequest): string | undefined {
+  return headers.get('last-event-id') || url.searchParams.get('lastEventId') || undefined;
 }
 
 /** The id of the last event of a resumable stream. */

@@ -2,10 +2,10 @@ import { createHash } from 'node:crypto';
 import {
   isInternalError,
   LIMITS,
+  LivenessTimer,
   loggedFailureOf,
   newFailureId,
   RpcError,
-  setLivenessTimer,
   type Timer,
 } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
@@ -19,6 +19,7 @@ import {
 import { systemClock, systemRandom } from '../system/index.js';
 import { publicError, Rejection } from './errors.js';
 import { headerValue } from './header-value.js';
+import type { BodyReader, HttpRequest, ResponseHeaders } from './http-message.js';
 import type { GatewaySettings } from './options.js';
 import { parseRequestJson } from './request-json.js';
 
@@ -28,25 +29,30 @@ import { parseRequestJson } from './request-json.js';
  */
 export class HttpExchange {
   /** The headers of the response. */
-  readonly headers: Headers = new Headers({ 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' });
+  readonly headers: ResponseHeaders = new Map()
+    .set('cache-control', 'no-store')
+    .set('x-content-type-options', 'nosniff');
   /** All headers that the worker has sent in the latest attempt. */
   received: ReplyHeaders = {};
-  readonly request: Request;
+  readonly request: HttpRequest;
   readonly settings: GatewaySettings;
   private readonly controller = new AbortController();
   /** Aborted when the call is cancelled. */
   readonly signal: AbortSignal = this.controller.signal;
   private readonly heap: HeapClaim | undefined;
   private deadlineTimer: Timer | undefined;
-  private stallTimer: Timer | undefined;
+  private readonly stallTimer = new LivenessTimer(systemClock, (nowMs) => this.checkStall(nowMs));
+  /** What the gateway is waiting for, and until when. */
+  private wait: { readonly what: string; readonly endMs: number } | undefined;
+  private failPreparation: ((cause: RpcError) => void) | undefined;
   private timeoutMs: number | undefined;
   private deadlineMs: number | undefined;
-  private reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
+  private reader: BodyReader | undefined;
   private isReleased = false;
   /** Why the gateway has aborted the call. */
   private cause: RpcError | undefined;
 
-  constructor(request: Request, settings: GatewaySettings, buffers?: ClusterClient['buffers']) {
+  constructor(request: HttpRequest, settings: GatewaySettings, buffers?: ClusterClient['buffers']) {
     this.heap =
       buffers &&
       new HeapClaim(buffers.heap, 'gateway', () => new Rejection('OVERLOADED', 'the gateway is out of memory', 503));
@@ -60,29 +66,27 @@ export class HttpExchange {
   async prepare<T>(steps: () => Promise<T>): Promise<T> {
     const header = this.request.headers.get('connect-timeout-ms');
     if (header !== null) this.startDeadline(header);
-    const { signal } = this;
-    signal.throwIfAborted();
+    this.signal.throwIfAborted();
     this.expect('authentication');
     const result = await new Promise<T>((resolve, reject) => {
-      signal.addEventListener('abort', reject);
+      this.failPreparation = reject;
       steps().then(resolve, reject);
     });
-    this.stallTimer?.cancel();
+    this.wait = undefined;
     return result;
   }
 
-  /** The request's body. It may take any time as long as it makes progress. Reading fails once the call has ended. */
-  async *body(): AsyncGenerator<Uint8Array> {
+  /**
+   * Returns the next chunk of the request's body, or `undefined` at its end. The body may take any time as long as it makes progress.
+   * Reading fails once the call has ended.
+   */
+  async read(): Promise<Uint8Array | undefined> {
     this.signal.throwIfAborted();
-    const reader = this.request.body?.getReader();
-    this.reader = reader;
+    this.reader ??= this.request.openBody();
     this.expect('more of the request body');
-    for (let next = await reader?.read(); next?.done === false; next = await reader?.read()) {
-      this.stallTimer?.cancel();
-      yield next.value;
-      this.expect('more of the request body');
-    }
-    this.stallTimer?.cancel();
+    const next = await this.reader?.read();
+    this.wait = undefined;
+    return next?.value;
   }
 
   /** Parses a message of the body, and counts it in place of the previous one. @throws RpcError `OVERLOADED` */
@@ -98,7 +102,7 @@ export class HttpExchange {
       this.received = received;
     };
     const user = headers[USER_HEADER];
-    const fairnessKey = validKey(this.settings.fairnessKey?.(this.request, user) ?? user);
+    const fairnessKey = validKey(this.settings.fairnessKey?.(this.request.toFetch(), user) ?? user);
     return {
       signal: this.signal,
       timeoutMs,
@@ -119,10 +123,10 @@ export class HttpExchange {
   }
 
   /** Adds the handler's headers to those of the response, and returns them. Call it once. */
-  finalHeaders(): Headers {
+  finalHeaders(): ResponseHeaders {
     for (const [name, value] of this.replyHeaders()) {
-      if (name === 'set-cookie' || name === 'vary') this.headers.append(name, value);
-      else this.headers.set(name, value);
+      const earlier = name === 'set-cookie' || name === 'vary' ? this.headers.get(name) : undefined;
+      this.headers.set(name, earlier === undefined ? value : [earlier, value].flat());
     }
     return this.headers;
   }
@@ -133,6 +137,7 @@ export class HttpExchange {
     this.cause = cause;
     this.release();
     this.controller.abort(this.isPastDeadline(cause) ? cause : undefined);
+    this.failPreparation?.(cause);
   }
 
   readonly end = (): void => this.abort(DISCONNECTED);
@@ -145,7 +150,7 @@ export class HttpExchange {
     // response is sent, or cause an uncaught exception in `Readable.toWeb`.
     this.reader?.releaseLock();
     this.deadlineTimer?.cancel();
-    this.stallTimer?.cancel();
+    this.stallTimer.stop();
     this.request.signal.removeEventListener('abort', this.end);
   }
 
@@ -156,7 +161,7 @@ export class HttpExchange {
     const error = publicError(original);
     if (error === original || error.reason === 'CLOSED') return error;
     const { logger } = this.settings;
-    const fields = { path: new URL(this.request.url).pathname, reason: error.reason, err: original };
+    const fields = { path: this.request.url.pathname, reason: error.reason, err: original };
     // The reason of a transient failure explains it. That of an internal error does not.
     if (original instanceof RpcError && error.retryable && !isInternalError(original)) {
       logger.debug(fields, 'a gateway call failed');
@@ -190,12 +195,17 @@ export class HttpExchange {
 
   /** Ends the previous wait and starts the next one. */
   private expect(what: string): void {
-    const timeoutMs = this.settings.stallTimeoutMs;
-    this.stallTimer?.cancel();
-    if (!timeoutMs || this.isReleased) return;
-    this.stallTimer = setLivenessTimer(systemClock, timeoutMs, () =>
-      this.abort(new Rejection('DEADLINE', `the gateway waited ${timeoutMs} ms for ${what}`)),
-    );
+    if (this.isReleased) return;
+    const nowMs = systemClock.nowMs();
+    this.wait = { what, endMs: nowMs + this.settings.stallTimeoutMs };
+    this.stallTimer.fireBy(this.wait.endMs, nowMs);
+  }
+
+  private checkStall(nowMs: number): void {
+    if (this.wait === undefined) return;
+    const { what, endMs } = this.wait;
+    if (nowMs < endMs) this.stallTimer.fireBy(endMs, nowMs);
+    else this.abort(new Rejection('DEADLINE', `the gateway waited ${this.settings.stallTimeoutMs} ms for ${what}`));
   }
 }
 

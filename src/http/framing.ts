@@ -1,6 +1,6 @@
 import type { RpcError } from '../base/index.js';
 import { type MethodRef, RESUME_HEADER } from '../rpc/index.js';
-import { END_STREAM, ENVELOPES_TYPE, encodeEnvelope, KEEP_ALIVE } from './browser/envelope.js';
+import { END_STREAM, ENVELOPES_TYPE, encodeEnvelope, HEAD_BYTES, KEEP_ALIVE } from './browser/envelope.js';
 import { isTransient } from './browser/gateway-error.js';
 import { stringifyMessage } from './browser/json-form.js';
 import { errorJson } from './errors.js';
@@ -34,7 +34,10 @@ export class Envelopes implements Framing {
   }
 
   message(reply: unknown): Uint8Array {
-    return encodeEnvelope(0, stringifyMessage(reply));
+    // Unlike `encodeEnvelope`, which browsers need, a small `Buffer` allocates no memory outside the heap.
+    const envelope = Buffer.from(`\0\0\0\0\0${stringifyMessage(reply)}`);
+    envelope.writeUInt32BE(envelope.length - HEAD_BYTES, 1);
+    return envelope;
   }
 
   end(error: RpcError | undefined): Uint8Array {

@@ -9,7 +9,9 @@ import { errorResponse, Rejection, rejectLargeUpload, statusOf } from './errors.
 import { END_ID, EventIds, lastEventId } from './event-id.js';
 import { HttpExchange } from './exchange.js';
 import { Exposure } from './exposure.js';
+import { type FetchHandler, toFetchHandler } from './fetch-handler.js';
 import { Envelopes, EVENTS_TYPE, Events, interruptedEvent } from './framing.js';
+import type { HttpHandler, HttpRequest, HttpResponse } from './http-message.js';
 import { JobRoutes } from './job-routes.js';
 import { type GatewayOptions, type GatewaySettings, readSettings } from './options.js';
 import { admitOrigin } from './origin.js';
@@ -17,8 +19,6 @@ import { endedResponse, streamResponse } from './reply-stream.js';
 import { acceptsEvents, type Format, formatOf, isGetOrHead, mediaTypeOf, readInput } from './request-body.js';
 import { wholeResponse, withoutBody } from './response-body.js';
 import { readUpload } from './upload.js';
-
-export type FetchHandler = (request: Request) => Promise<Response>;
 
 /**
  * Returns a Fetch handler that serves `POST /SERVICE/METHOD` in the Connect protocol with JSON, and calls workers through
@@ -30,15 +30,14 @@ export function createGateway(client: ClusterClient, options: GatewayOptions): F
   const settings = readSettings(options);
   const exposure = new Exposure(client, settings.services);
   const jobs = new JobRoutes(client, exposure, settings.jobs);
-  const serve: FetchHandler = async (request) => {
+  const serve: HttpHandler = async (request) => {
     const exchange = new HttpExchange(request, settings, client.buffers);
     try {
-      const url = new URL(request.url);
-      admitOrigin(request, url, settings, exchange.headers);
+      admitOrigin(request, settings, exchange.headers);
       if (request.method === 'OPTIONS') return noContent(exchange);
-      const job = jobs.serve(exchange, url, (name) => callHeaders(request, exposure.currentName(name), settings));
+      const job = jobs.serve(exchange, (name) => callHeaders(request, exposure.currentName(name), settings));
       if (job !== undefined) return await job;
-      const method = exposure.find(...namesOf(url, settings.prefix));
+      const method = exposure.find(...namesOf(request.url, settings.prefix));
       const currentName = exposure.currentName(method.name);
       const call = { client, method, currentName, format: formatOf(request, method.definition), exchange };
       if (method.definition.kind !== 'serverStream') return await respond(call, exposure.isDefined(method.name));
@@ -49,14 +48,11 @@ export function createGateway(client: ClusterClient, options: GatewayOptions): F
       return failedResponse(exchange, error);
     }
   };
-  return async (request) => {
-    if (typeof request?.headers?.get !== 'function') {
-      throw new TypeError('the gateway takes a Fetch Request; for node:http or Express, use toNodeListener(gateway)');
-    }
+  return toFetchHandler(async (request) => {
     // The requests of a connection share an async context, where `enterWith` in `authenticate` would reach the next one.
     const response = await new AsyncResource('FlotillaGateway').runInAsyncScope(serve, undefined, request);
     return request.method === 'HEAD' ? withoutBody(response) : response;
-  };
+  });
 }
 
 /**
@@ -87,7 +83,7 @@ interface GatewayCall {
 async function respond(
   { client, method, currentName, format, exchange }: GatewayCall,
   isDefined: boolean,
-): Promise<Response> {
+): Promise<HttpResponse> {
   const isUpload = method.definition.kind === 'clientStream';
   const { headers, call } = await exchange.prepare(async () => ({
     headers: await callHeaders(exchange.request, currentName, exchange.settings),
@@ -105,7 +101,7 @@ async function respond(
 }
 
 /** @param isDefined false if the method is exposed by name, so that only the worker knows its `resume` */
-async function respondWithStream(call: GatewayCall, isDefined: boolean): Promise<Response> {
+async function respondWithStream(call: GatewayCall, isDefined: boolean): Promise<HttpResponse> {
   const { client, method, format, exchange } = call;
   const { request, settings } = exchange;
   const needsPositions = !isDefined && format === 'query';
@@ -121,7 +117,9 @@ async function respondWithStream(call: GatewayCall, isDefined: boolean): Promise
     const authenticate = () => callHeaders(request, call.currentName, settings);
     if (id === undefined) return { headers: await authenticate(), input: await readInput(exchange, format) };
     const first = await readInput(exchange, format);
-    return { headers: await withMessage(request, resumed(first), authenticate), input: first };
+    const message = resumed(first);
+    if (settings.authenticate === undefined) return { headers: await authenticate(), input: first };
+    return { headers: await withMessage(request.toFetch(), message, authenticate), input: first };
   });
   const framing = format === 'connect' ? new Envelopes(exchange) : new Events(exchange, method, input);
   // The status and headers of a stream do not depend on its handler.
@@ -147,7 +145,7 @@ async function withMessage<T>(request: Request, message: unknown, authenticate: 
   return await authenticate().finally(() => Reflect.deleteProperty(request, 'url'));
 }
 
-function failedResponse(exchange: HttpExchange, error: RpcError): Response {
+function failedResponse(exchange: HttpExchange, error: RpcError): HttpResponse {
   const { request } = exchange;
   const status = statusOf(error);
   const mayRecover = [429, 500, 503, 504].includes(status);
@@ -167,14 +165,14 @@ function failedResponse(exchange: HttpExchange, error: RpcError): Response {
   return errorResponse(error, exchange.finalHeaders());
 }
 
-function noContent(exchange: HttpExchange): Response {
+function noContent(exchange: HttpExchange): HttpResponse {
   exchange.release();
-  return new Response(null, { status: 204, headers: exchange.headers });
+  return { status: 204, headers: exchange.headers };
 }
 
 /** Authenticates the request, and returns the headers for the handler. */
 async function callHeaders(
-  request: Request,
+  request: HttpRequest,
   method: string,
   settings: GatewaySettings,
 ): Promise<Record<string, string>> {
@@ -186,7 +184,7 @@ async function callHeaders(
   if (settings.authenticate === undefined) return headers;
   let user: unknown;
   try {
-    user = await settings.authenticate(request, method);
+    user = await settings.authenticate(request.toFetch(), method);
   } catch (thrown) {
     if (!(thrown instanceof RpcError)) throw thrown;
     // Like a handler, it may pass on the error of a call that it has made.

@@ -7,6 +7,7 @@ import { toJsonForm } from './browser/json-form.js';
 import { errorJson, publicError, Rejection } from './errors.js';
 import type { HttpExchange } from './exchange.js';
 import type { Exposure } from './exposure.js';
+import type { HttpRequest, HttpResponse } from './http-message.js';
 import { formatOf, isGetOrHead, isStreamRequest, readInput, rejectQueryMessage } from './request-body.js';
 import { wholeResponse } from './response-body.js';
 
@@ -30,8 +31,9 @@ export class JobRoutes {
   }
 
   /** Returns `undefined` for an ordinary call. */
-  serve(exchange: HttpExchange, { pathname }: URL, authenticate: Authenticate): Promise<Response> | undefined {
+  serve(exchange: HttpExchange, authenticate: Authenticate): Promise<HttpResponse> | undefined {
     const { request, settings } = exchange;
+    const { pathname } = request.url;
     if (this.names.length === 0 || !pathname.startsWith(settings.prefix)) return undefined;
     const [, service, method, token] = PATH.exec(pathname.slice(settings.prefix.length)) ?? [];
     const name = `${service}.${method}`;
@@ -43,7 +45,7 @@ export class JobRoutes {
     return this.submit(exchange, name, authenticate);
   }
 
-  private async submit(exchange: HttpExchange, name: string, authenticate: Authenticate): Promise<Response> {
+  private async submit(exchange: HttpExchange, name: string, authenticate: Authenticate): Promise<HttpResponse> {
     const format = formatOf(exchange.request, { kind: 'unary' });
     // Without workers, the kind of a method that is exposed by name is unknown.
     if (this.exposure.kindOf(name) !== 'unary') rejectQueryMessage(exchange.request);
@@ -66,10 +68,9 @@ export class JobRoutes {
     // Relative, because a framework or proxy may have removed a prefix.
     exchange.headers.set('location', `${name.split('.').at(-1)}/jobs/${token}`);
     exchange.headers.set('preference-applied', 'respond-async');
-    return Response.json(
-      { id, path: `/${name.replace(/\.(?=\w+$)/, '/')}/jobs/${token}`, isDuplicate },
-      { status: 202, headers: exchange.headers },
-    );
+    exchange.headers.set('content-type', 'application/json');
+    const path = `/${name.replace(/\.(?=\w+$)/, '/')}/jobs/${token}`;
+    return { status: 202, headers: exchange.headers, body: Buffer.from(JSON.stringify({ id, path, isDuplicate })) };
   }
 
   private async follow(
@@ -77,7 +78,7 @@ export class JobRoutes {
     name: string,
     token: string,
     authenticate: Authenticate,
-  ): Promise<Response> {
+  ): Promise<HttpResponse> {
     const { method } = exchange.request;
     exchange.headers.set('allow', 'GET, DELETE');
     if (!isGetOrHead(exchange.request) && method !== 'DELETE') {
@@ -111,7 +112,7 @@ export class JobRoutes {
 /** Returns the headers for the handler, with the user. */
 type Authenticate = (method: string) => Promise<Record<string, string>>;
 
-function prefersAsync({ headers }: Request): boolean {
+function prefersAsync({ headers }: HttpRequest): boolean {
   // The quoted value of another preference may contain commas and any word.
   return RESPOND_ASYNC.test((headers.get('prefer') ?? '').replace(QUOTED_STRING, ''));
 }

@@ -2,15 +2,19 @@ import { once } from 'node:events';
 import type { IncomingMessage, ServerOptions, ServerResponse } from 'node:http';
 import type { Http2ServerRequest, Http2ServerResponse } from 'node:http2';
 import type { Readable, Writable } from 'node:stream';
-import type { TLSSocket } from 'node:tls';
 import { RpcError } from '../base/index.js';
 import { setTimeout } from '../system/index.js';
 import { errorResponse } from './errors.js';
-import type { FetchHandler } from './gateway.js';
-import { ResponseBody, type Sink } from './response-body.js';
+import { coreOf, type FetchHandler, takeBody } from './fetch-handler.js';
+import type { HttpResponse, Sink } from './http-message.js';
+import { type Incoming, NodeRequest } from './node-request.js';
 
-type NodeRequest = IncomingMessage | Http2ServerRequest;
-type NodeResponse = ServerResponse | Http2ServerResponse;
+type Outgoing = ServerResponse | Http2ServerResponse;
+
+/** Only a handler other than a gateway responds with a web stream. */
+interface Answer extends Omit<HttpResponse, 'body'> {
+  readonly body?: HttpResponse['body'] | ReadableStream<Uint8Array>;
+}
 
 /**
  * Adapts a Fetch handler to `node:http`, `node:http2`, Express and Fastify. Bodies are streamed with backpressure, and the
@@ -19,7 +23,7 @@ type NodeResponse = ServerResponse | Http2ServerResponse;
 export function toNodeListener(
   handler: FetchHandler,
 ): (request: IncomingMessage | Http2ServerRequest, response: ServerResponse | Http2ServerResponse) => void {
-  const serve = (request: NodeRequest, response: NodeResponse): void => {
+  const serve = (request: Incoming, response: Outgoing): void => {
     const left = new AbortController();
     (response as Writable).once('close', () => response.writableEnded || left.abort());
     // The client may have disconnected while middleware ran.
@@ -52,50 +56,31 @@ export const SERVER_OPTIONS: Readonly<ServerOptions> = Object.freeze({
   keepAliveInitialDelay: 60_000,
 });
 
-async function answer(handler: FetchHandler, incoming: NodeRequest, signal: AbortSignal): Promise<Response> {
+async function answer(handler: FetchHandler, incoming: Incoming, signal: AbortSignal): Promise<Answer> {
   if (incoming.readableDidRead) {
     return failure('INTERNAL', 'middleware has read the request body; mount the gateway before body parsers');
   }
-  let request: Request;
+  const core = coreOf(handler);
+  let request: NodeRequest;
   try {
-    request = toRequest(incoming, signal);
+    request = new NodeRequest(incoming, signal);
+    if (core === undefined) request.toForwardable();
   } catch {
     return failure('INVALID_ARGUMENT', 'the method, URL or a header of the request is invalid');
   }
-  return await handler(request);
+  return core === undefined ? fromResponse(await handler(request.toForwardable())) : await core(request);
 }
 
-function toRequest(incoming: NodeRequest, signal: AbortSignal): Request {
-  const { method = 'GET', url = '/', socket } = incoming;
-  const headers = new Headers();
-  for (const [name, values = []] of Object.entries(incoming.headers)) {
-    if (!name.startsWith(':')) for (const value of [values].flat()) headers.append(name, value);
-  }
-  const authority = incoming.headers[':authority'];
-  if (typeof authority === 'string') headers.set('host', authority);
-  // Take only the origin from the Host header, so that the header cannot change the path.
-  const { origin } = new URL(
-    `${(socket as Partial<TLSSocket>).encrypted ? 'https' : 'http'}://${headers.get('host') ?? 'localhost'}`,
-  );
-  const body = method === 'GET' || method === 'HEAD' ? null : bodyOf(incoming);
-  return new Request(url.startsWith('/') ? origin + url : url, { method, headers, body, signal, duplex: 'half' });
+function fromResponse(response: Response): Answer {
+  const { status, body } = response;
+  const headers = new Map<string, string | string[]>(response.headers);
+  if (headers.has('set-cookie')) headers.set('set-cookie', response.headers.getSetCookie());
+  return { status, headers, body: body === null ? undefined : (takeBody(body) ?? body) };
 }
 
-/** Unlike with `Readable.toWeb`, cancelling it leaves the socket open for the response. */
-function bodyOf(incoming: NodeRequest): ReadableStream<Uint8Array> {
-  const chunks = incoming.iterator({ destroyOnReturn: false });
-  const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
-    const { done, value } = await chunks.next();
-    if (done !== true) controller.enqueue(value);
-    // The body of an HTTP/2 request also ends when its stream is reset.
-    else if (incoming.aborted) controller.error(new Error('the request was aborted'));
-    else controller.close();
-  };
-  return new ReadableStream({ pull }, { highWaterMark: 0 });
-}
-
-async function send({ status, headers, body }: Response, response: NodeResponse, left: AbortSignal): Promise<void> {
-  const reader = body?.getReader();
+async function send({ status, headers, body }: Answer, response: Outgoing, left: AbortSignal): Promise<void> {
+  const reader = body !== undefined && 'getReader' in body ? body.getReader() : undefined;
+  const streamed = body !== undefined && 'sendTo' in body ? body : undefined;
   // A body fails when its client has stalled, which is while this function waits for `drain`.
   reader?.closed.catch((error: Error) => response.destroy(error));
   try {
@@ -105,13 +90,15 @@ async function send({ status, headers, body }: Response, response: NodeResponse,
     if (headers.has('x-accel-buffering')) (response as ServerResponse).flushHeaders();
     const write: Sink = (bytes) =>
       (response as Writable).write(bytes) ? undefined : once(response, 'drain', { signal: left });
-    if (body !== null && ResponseBody.redirect(body, write)) {
-      await reader?.closed;
-    } else {
-      for (let next = await reader?.read(); next?.done === false; next = await reader?.read()) await write(next.value);
+    if (streamed !== undefined) {
+      streamed.sendTo(write);
+      await streamed.sent;
+    } else if (reader !== undefined) {
+      for (let next = await reader.read(); !next.done; next = await reader.read()) await write(next.value);
     }
-    response.end();
+    (response as Writable).end(body instanceof Uint8Array ? body : undefined);
   } catch (error) {
+    streamed?.close();
     reader?.cancel().catch(() => undefined);
     throw error;
   }
@@ -121,15 +108,15 @@ async function send({ status, headers, body }: Response, response: NodeResponse,
  * Closing a socket with unread data resets it, and the client may lose the response. So the rest of the body is read
  * and discarded, for at most `LINGER_MS`.
  */
-function discardBody(incoming: NodeRequest): void {
+function discardBody(incoming: Incoming): void {
   if (incoming.readableEnded) return;
   const { socket } = incoming;
   incoming.removeAllListeners('readable').resume();
   if (!incoming.complete) setTimeout(() => incoming.complete || socket.destroy(), LINGER_MS).unref();
 }
 
-function failure(code: 'INTERNAL' | 'INVALID_ARGUMENT', message: string): Response {
-  return errorResponse(new RpcError(code, message, { maybeExecuted: false }), new Headers());
+function failure(code: 'INTERNAL' | 'INVALID_ARGUMENT', message: string): HttpResponse {
+  return errorResponse(new RpcError(code, message, { maybeExecuted: false }), new Map());
 }
 
 const LINGER_MS = 5_000;

@@ -1,6 +1,8 @@
 /** Keeps the pages of other sites from calling with a visitor's cookies, or from within a visitor's network. */
+
 import { isOwnHost } from '../system/index.js';
 import { Rejection } from './errors.js';
+import type { HttpRequest, ResponseHeaders } from './http-message.js';
 import type { GatewaySettings } from './options.js';
 
 /**
@@ -9,10 +11,9 @@ import type { GatewaySettings } from './options.js';
  * @throws RpcError `FORBIDDEN`
  */
 export function admitOrigin(
-  { headers, method }: Request,
-  url: URL,
+  { headers, method, url }: Pick<HttpRequest, 'headers' | 'method' | 'url'>,
   settings: GatewaySettings,
-  response: Headers,
+  response: ResponseHeaders,
 ): void {
   const { hosts, origins, responseHeaders } = settings;
   const host = (headers.get('host') ?? url.host).toLowerCase();

@@ -2,13 +2,18 @@ import { offAbort, onAbort, type RpcError } from '../base/index.js';
 import { Rejection } from './errors.js';
 import type { HttpExchange } from './exchange.js';
 import { Envelopes, type Framing } from './framing.js';
+import type { HttpResponse } from './http-message.js';
 import { ResponseBody, wholeResponse } from './response-body.js';
 
 /**
  * Responds immediately, because a subscription may stay silent for a long time; the handler's headers therefore become
  * trailers. A reply is read from the worker only when the HTTP client has consumed the previous one.
  */
-export function streamResponse(exchange: HttpExchange, framing: Framing, replies: AsyncIterable<unknown>): Response {
+export function streamResponse(
+  exchange: HttpExchange,
+  framing: Framing,
+  replies: AsyncIterable<unknown>,
+): HttpResponse {
   const { headers, settings, signal } = exchange;
   const { drainSignal } = settings;
   signal.throwIfAborted();
@@ -30,11 +35,11 @@ export function streamResponse(exchange: HttpExchange, framing: Framing, replies
   headers.set('cache-control', 'no-store, no-transform');
   const body = new ResponseBody(exchange);
   writeReplies(exchange, framing, iterator, body).catch(body.fail);
-  return new Response(body.stream, { headers });
+  return { status: 200, headers, body };
 }
 
 /** The response to a Connect stream that has ended: with its only reply, or with an error. */
-export function endedResponse(exchange: HttpExchange, replies: readonly unknown[], error?: RpcError): Response {
+export function endedResponse(exchange: HttpExchange, replies: readonly unknown[], error?: RpcError): HttpResponse {
   const framing = new Envelopes(exchange);
   const frames = [...replies.map((reply) => framing.message(reply)), framing.end(error)];
   return wholeResponse(exchange, framing.contentType, Buffer.concat(frames));

@@ -4,6 +4,7 @@ import { type ConnectEnvelope, ENVELOPES_TYPE, readEnvelopes } from './browser/e
 import { byteStreamEnvelopes, byteStreamSize } from './byte-stream.js';
 import { type Limited, Rejection, tooLarge } from './errors.js';
 import type { HttpExchange } from './exchange.js';
+import type { HttpRequest } from './http-message.js';
 import type { GatewaySettings } from './options.js';
 import { decodeText, parseRequestJson } from './request-json.js';
 
@@ -16,8 +17,8 @@ export type Format = 'json' | 'query' | 'connect' | 'lines' | 'bytes';
  *
  * @throws RpcError `KIND_MISMATCH`, `MESSAGE_UNDECODABLE`, `METHOD_UNKNOWN`
  */
-export function formatOf(request: Request, { kind, idempotent }: MethodDefinition): Format {
-  const { method, headers } = request;
+export function formatOf(request: HttpRequest, { kind, idempotent }: MethodDefinition): Format {
+  const { method } = request;
   if (kind === 'bidiStream') throw new Rejection('METHOD_UNKNOWN', 'the gateway serves no bidirectional streams');
   const isEvents = kind === 'serverStream' && acceptsEvents(request);
   if (isGetOrHead(request) && isEvents && idempotent === true) return 'query';
@@ -26,7 +27,7 @@ export function formatOf(request: Request, { kind, idempotent }: MethodDefinitio
     throw new Rejection('KIND_MISMATCH', message, 405);
   }
   if (kind === 'serverStream') rejectQueryMessage(request);
-  checkEncoding(headers);
+  checkEncoding(request);
   const type = mediaTypeOf(request);
   if (type === 'application/json' && (kind === 'unary' || isEvents)) return 'json';
   if (type === ENVELOPES_TYPE && kind !== 'unary') return 'connect';
@@ -36,29 +37,29 @@ export function formatOf(request: Request, { kind, idempotent }: MethodDefinitio
 }
 
 /** Checks the POST of a server stream. Otherwise `authenticate` or a proxy could check one message while the handler gets another. */
-export function rejectQueryMessage({ url }: Request): void {
-  if (new URL(url).searchParams.has('message')) {
+export function rejectQueryMessage({ url }: HttpRequest): void {
+  if (url.searchParams.has('message')) {
     throw new Rejection('INPUT_INVALID', 'a POST has its message in the body, not in the query');
   }
 }
 
 /** Whether a request has a form that only streaming methods accept. */
-export function isStreamRequest(request: Request): boolean {
+export function isStreamRequest(request: HttpRequest): boolean {
   if (isGetOrHead(request)) return acceptsEvents(request);
   const type = mediaTypeOf(request);
   return type === ENVELOPES_TYPE || type === BYTES_TYPE || LINES_TYPE.test(type);
 }
 
-export function isGetOrHead({ method }: Request): boolean {
+export function isGetOrHead({ method }: HttpRequest): boolean {
   return method === 'GET' || method === 'HEAD';
 }
 
-export function acceptsEvents({ headers }: Request): boolean {
+export function acceptsEvents({ headers }: HttpRequest): boolean {
   return /\btext\/event-stream\b/i.test(headers.get('accept') ?? '');
 }
 
 /** The content type without its parameters. */
-export function mediaTypeOf({ headers }: Request): string {
+export function mediaTypeOf({ headers }: HttpRequest): string {
   // A browser takes the last of several types when it decides about a preflight, so a list must match nothing.
   return (headers.get('content-type') ?? '')
     .replace(/;[^,]*/g, '')
@@ -66,7 +67,7 @@ export function mediaTypeOf({ headers }: Request): string {
     .toLowerCase();
 }
 
-function checkEncoding(headers: Headers): void {
+function checkEncoding({ headers }: HttpRequest): void {
   for (const name of ['content-encoding', 'connect-content-encoding']) {
     if ((headers.get(name) ?? 'identity') === 'identity') continue;
     throw new Rejection('METHOD_UNKNOWN', `${name} must be identity: the gateway accepts no compressed requests`);
@@ -80,11 +81,13 @@ function checkEncoding(headers: Headers): void {
 export async function readInput(exchange: HttpExchange, format: Format): Promise<unknown> {
   const { settings } = exchange;
   try {
-    if (format === 'query') return queryInput(new URL(exchange.request.url), 'message', settings);
+    if (format === 'query') return queryInput(exchange.request.url, 'message', settings);
     if (format === 'json') {
       const chunks: Uint8Array[] = [];
       for await (const chunk of readBody(exchange, settings.messageBytesMax, 'message')) chunks.push(chunk);
-      return exchange.parse(decodeText(Buffer.concat(chunks)) || '{}');
+      return exchange.parse(
+        decodeText(chunks.length === 1 ? (chunks[0] as Uint8Array) : Buffer.concat(chunks)) || '{}',
+      );
     }
     const messages: unknown[] = [];
     for await (const message of decodeEnvelopes(
@@ -130,11 +133,11 @@ export function queryInput({ search, searchParams }: URL, parameter: string, set
 
 /** Middleware may have read the body or cut it, and what is left must not pass for the whole. */
 async function* readBody(exchange: HttpExchange, bytesMax: number, what: Limited): AsyncGenerator<Uint8Array> {
-  if (exchange.request.bodyUsed) throw new TypeError('middleware or authenticate has read its body');
+  if (exchange.request.isBodyUsed()) throw new TypeError('middleware or authenticate has read its body');
   const declaredBytes = Number(exchange.request.headers.get('content-length'));
   checkSize(declaredBytes, bytesMax, what);
   let bytes = 0;
-  for await (const chunk of exchange.body()) {
+  for (let chunk = await exchange.read(); chunk !== undefined; chunk = await exchange.read()) {
     bytes += chunk.length;
     checkSize(bytes, bytesMax, what);
     yield chunk;

@@ -1,59 +1,37 @@
 import { setLivenessTimer, type Timer } from '../base/index.js';
 import { systemClock } from '../system/index.js';
 import type { HttpExchange } from './exchange.js';
-
-/** Sends bytes to the HTTP client. If it returns a promise, it accepts more only when that has resolved. */
-export type Sink = (bytes: Uint8Array) => Promise<unknown> | undefined;
+import type { HttpResponse, Sink, StreamedBody } from './http-message.js';
 
 /**
  * A body that is written as fast as the HTTP client consumes it. It fails, and cancels the call, when the client stops reading.
  * Large chunks are split, so that a slow reader shows progress.
  */
-export class ResponseBody {
-  readonly stream: ReadableStream<Uint8Array>;
+export class ResponseBody implements StreamedBody {
+  private readonly outcome = Promise.withResolvers<void>();
+  readonly sent: Promise<void> = this.outcome.promise;
   private readonly exchange: HttpExchange;
-  private controller: ReadableStreamDefaultController<Uint8Array> | undefined;
-  private sink: Sink = (bytes) => this.enqueue(bytes);
+  private sink: Sink | undefined;
   private readonly unsent: Uint8Array[] = [];
-  /** It is blocked until the first read, and whenever the sink is full. */
+  /** It is blocked until it has a sink, and whenever the sink is full. */
   private state: 'blocked' | 'flowing' | 'closed' = 'blocked';
   private isEnding = false;
   private sentBytes = 0;
   private lastSentMs = 0;
   private stallTimer: Timer | undefined;
   private keepAliveTimer: Timer | undefined;
-  private onPull: (() => void) | undefined;
   private onDrained: (() => void) | undefined;
 
   constructor(exchange: HttpExchange) {
     this.exchange = exchange;
-    this.stream = new ReadableStream(
-      {
-        start: (controller) => {
-          this.controller = controller;
-        },
-        pull: () => (unreadBodies.delete(this.stream) ? this.resume() : this.onPull?.()),
-        cancel: () => this.close(),
-      },
-      { highWaterMark: 0 },
-    );
-    unreadBodies.set(this.stream, this);
+    // The body may fail after it was discarded.
+    this.sent.catch(() => undefined);
     this.block();
   }
 
-  /**
-   * Sends the bytes of a body to `sink` instead of its stream, which costs several promises and a timer per chunk. The stream
-   * still closes, fails and can be cancelled, but must not be read.
-   *
-   * @returns false if the stream is not that of a `ResponseBody`, or has been read
-   */
-  static redirect(stream: ReadableStream, sink: Sink): boolean {
-    const body = unreadBodies.get(stream);
-    if (body === undefined) return false;
-    unreadBodies.delete(stream);
-    body.sink = sink;
-    body.resume();
-    return true;
+  sendTo(sink: Sink): void {
+    this.sink = sink;
+    this.resume();
   }
 
   /** Takes ownership of `chunk`. Returns false if the caller must wait for {@link drained} before it writes more. */
@@ -82,22 +60,30 @@ export class ResponseBody {
     this.write(chunk);
   }
 
-  /** Writes the last chunk. The stream closes when the client has consumed it. */
+  /** Writes the last chunk. */
   end(chunk: Uint8Array): void {
     this.isEnding = true;
     this.write(chunk);
   }
 
-  /** Fails the stream, so that the client cannot mistake what it has received for the whole body. */
+  /** Fails the body, so that the client cannot mistake what it has received for the whole body. */
   readonly fail = (error: unknown): void => {
-    this.controller?.error(error);
+    this.outcome.reject(error);
     this.close();
   };
+
+  close(): void {
+    this.state = 'closed';
+    this.unsent.length = 0;
+    this.stallTimer?.cancel();
+    this.keepAliveTimer?.cancel();
+    this.exchange.end();
+  }
 
   private flush(): void {
     while (this.state === 'flowing' && this.unsent.length > 0) this.send(this.nextPiece());
     if (this.state === 'flowing' && this.isEnding) {
-      this.controller?.close();
+      this.outcome.resolve();
       this.close();
     }
   }
@@ -113,20 +99,13 @@ export class ResponseBody {
     this.sentBytes += piece.length;
     this.lastSentMs = systemClock.nowMs();
     try {
-      const consumed = this.sink(piece);
+      const consumed = this.sink?.(piece);
       if (consumed === undefined) return;
       this.block();
       consumed.then(this.resume, this.fail);
     } catch (error) {
       this.fail(error);
     }
-  }
-
-  private enqueue(piece: Uint8Array): Promise<void> {
-    return new Promise((resolve) => {
-      this.onPull = resolve;
-      this.controller?.enqueue(piece);
-    });
   }
 
   private block(): void {
@@ -148,34 +127,25 @@ export class ResponseBody {
     this.onDrained?.();
     this.onDrained = undefined;
   };
-
-  private close(): void {
-    this.state = 'closed';
-    this.unsent.length = 0;
-    this.stallTimer?.cancel();
-    this.keepAliveTimer?.cancel();
-    this.exchange.end();
-  }
 }
 
 /** The response of a call that has ended. Its length lets a proxy that speaks HTTP/1.0 detect a truncation. */
-export function wholeResponse(exchange: HttpExchange, contentType: string, bytes: Uint8Array): Response {
+export function wholeResponse(exchange: HttpExchange, contentType: string, bytes: Uint8Array): HttpResponse {
   const headers = exchange.finalHeaders();
   headers.set('content-type', contentType);
   headers.set('content-length', String(bytes.length));
-  if (bytes.length <= PIECE_BYTES) return new Response(bytes, { headers });
+  if (bytes.length <= PIECE_BYTES) return { status: 200, headers, body: bytes };
   const body = new ResponseBody(exchange);
   body.end(bytes);
-  return new Response(body.stream, { headers });
+  return { status: 200, headers, body };
 }
 
 /** Turns the response to a GET into that to a HEAD. */
-export function withoutBody({ status, headers, body }: Response): Response {
-  body?.cancel().catch(() => undefined);
-  return new Response(null, { status, headers });
+export function withoutBody({ status, headers, body }: HttpResponse): HttpResponse {
+  if (body instanceof ResponseBody) body.close();
+  return { status, headers };
 }
 
-const unreadBodies = new WeakMap<ReadableStream, ResponseBody>();
 /** The largest send buffer of a TCP socket on Linux, by default. */
 const BUFFERED_BYTES_MAX = 4 * 2 ** 20;
 /** A reader gets one `stallTimeoutMs` for each such part of what the socket may have buffered. */

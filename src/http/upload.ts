@@ -1,6 +1,7 @@
 import type { ClientRequest, MethodRef } from '../rpc/index.js';
 import { Rejection } from './errors.js';
 import type { HttpExchange } from './exchange.js';
+import type { HttpRequest } from './http-message.js';
 import { type Format, queryInput, readInputs } from './request-body.js';
 
 /**
@@ -15,7 +16,7 @@ export async function readUpload(
   method: MethodRef,
   isDefined: boolean,
 ): Promise<Pick<ClientRequest, 'method' | 'input'>> {
-  const url = new URL(exchange.request.url);
+  const { url } = exchange.request;
   const body = readInputs(exchange, format);
   const messages = cancelOnFailure(exchange, body);
   const isInQuery = url.searchParams.has(REQUEST_PARAMETER);
@@ -31,7 +32,7 @@ export async function readUpload(
 }
 
 /** Whether the body begins with a request, as the browser client declares. `undefined` if the HTTP client has not said so. */
-function bodyHasRequest({ headers }: Request, format: Format): boolean | undefined {
+function bodyHasRequest({ headers }: HttpRequest, format: Format): boolean | undefined {
   if (format === 'bytes') return false;
   const declared = /connect\+json;[^,]* request=(true|false)/.exec(headers.get('accept') ?? '')?.[1];
   return declared === undefined ? undefined : declared === 'true';

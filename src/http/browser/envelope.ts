@@ -12,6 +12,7 @@ export const END_STREAM = 0x02;
 /** The flag of an envelope that only keeps the response open. It holds the maximum time until the next one, in milliseconds. */
 export const KEEP_ALIVE = 0x80;
 export const ENVELOPES_TYPE = 'application/connect+json';
+export const HEAD_BYTES = 5;
 
 export function encodeEnvelope(flags: number, text: string): Uint8Array<ArrayBuffer> {
   const payload = new TextEncoder().encode(text);
@@ -73,5 +74,3 @@ export async function* chunksOf(
     reader.cancel().catch(() => undefined);
   }
 }
-
-const HEAD_BYTES = 5;

@@ -3,6 +3,7 @@ import { silentLogger } from '../../../src/base/index.js';
 import { encodeEnvelope } from '../../../src/http/browser/envelope.js';
 import { parseMessage, stringifyMessage } from '../../../src/http/browser/index.js';
 import { HttpExchange } from '../../../src/http/exchange.js';
+import { fromRequest } from '../../../src/http/fetch-handler.js';
 import { readSettings } from '../../../src/http/options.js';
 import { readInputs } from '../../../src/http/request-body.js';
 import { decodedLater } from '../engine/decoded.js';
@@ -30,7 +31,7 @@ export async function fuzz(data: Buffer): Promise<void> {
 
 async function read(data: Buffer, headers: Record<string, string>): Promise<void> {
   const request = new Request('http://localhost', { method: 'POST', headers, body: new Uint8Array(data) });
-  const exchange = new HttpExchange(request, settings);
+  const exchange = new HttpExchange(fromRequest(request), settings);
   await decodedLater(['MESSAGE_UNDECODABLE', 'MESSAGE_TOO_LARGE'], async () => {
     for await (const message of readInputs(exchange, data[0] === 0 ? 'connect' : 'lines')) {
       const json = stringifyMessage(message);

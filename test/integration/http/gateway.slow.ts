@@ -18,14 +18,13 @@ import {
 } from '../../../src/index.js';
 import { shedError } from '../../../src/rpc/index.js';
 import { until } from '../cluster/support.js';
-import { all, failure, post, Site, Web } from './support.js';
+import { all, describeAdapters, failure, post, Web } from './support.js';
 
 const EVENTS = { accept: 'text/event-stream' };
 const LINES = { 'content-type': 'application/x-ndjson' };
 const BYTES = { 'content-type': 'application/octet-stream' };
 
-describe('the HTTP gateway', () => {
-  const site = new Site();
+describeAdapters('the HTTP gateway', (site) => {
   let url: string;
   let base: string;
 
@@ -45,16 +44,25 @@ describe('the HTTP gateway', () => {
     site.calls.map(({ method }) => method).filter((name) => !/hang|collect|size/.test(name));
   const cancelled = (): Promise<void> => until(() => site.calls[0]?.signal.aborted === true);
 
-  /** Calls a handler directly, because `fetch` does not let a caller set the headers that a browser sets. */
-  function direct(
+  /** Sends a request without `fetch`, which does not let a caller set the headers that a browser sets. */
+  async function direct(
     options: Partial<GatewayOptions>,
-    headers: object,
+    given: object,
     method = 'POST',
     path = 'echo',
   ): Promise<Response> {
-    const gateway = createGateway(site.client, { services: [Web], logger: silentLogger, ...options });
-    const init = { method, headers: { 'content-type': 'application/json', ...headers } };
-    return gateway(new Request(`http://localhost:8080/test.web/${path}`, init));
+    const init = { method, headers: { host: 'localhost:8080', 'content-type': 'application/json', ...given } };
+    if (site.adapter === 'Fetch') {
+      const gateway = createGateway(site.client, { services: [Web], logger: silentLogger, ...options });
+      const sent = new Request(`http://localhost:8080/test.web/${path}`, init);
+      if (!('host' in given)) sent.headers.delete('host');
+      return await gateway(sent);
+    }
+    const sent = request(`${await site.gateway(options)}/test.web/${path}`, init).end();
+    const [response] = (await once(sent, 'response')) as [IncomingMessage];
+    const body = Buffer.concat(await response.toArray());
+    const headers = response.headers as Record<string, string>;
+    return new Response(body.length > 0 ? body : null, { status: Number(response.statusCode), headers });
   }
 
   describe('with the typed client', () => {

@@ -4,7 +4,7 @@ import { createGateway, type GatewayOptions } from '../../../src/http/index.js';
 import { jobs } from '../../../src/jobs/index.js';
 import { JobService } from '../../../src/jobs/protocol/index.js';
 import { until } from '../cluster/support.js';
-import { post, Site, Web } from './support.js';
+import { describeAdapters, post, Web } from './support.js';
 
 const ASYNC = { prefer: 'wait=1, Respond-Async' };
 const EVENTS = { accept: 'text/event-stream' };
@@ -12,8 +12,7 @@ const ADA = { 'x-user': 'ada' };
 const BOB = { 'x-user': 'bob' };
 const ORIGIN = 'https://app.example.com';
 
-describe('durable jobs through the gateway', () => {
-  const site = new Site();
+describeAdapters('durable jobs through the gateway', (site) => {
   const names = ['echo', 'about', 'fail', 'count'].map((name) => `test.web.${name}`);
   let url: string;
   let open: string;

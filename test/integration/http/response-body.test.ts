@@ -66,6 +66,11 @@ describe('a server stream behind toNodeListener', () => {
     expect(await (await count(url, { to: 2 })).text()).to.equal('data: {"n":2}\n\nevent: end\ndata: {}\n\n');
   });
 
+  it('ends if a wrapper has cancelled its body', async () => {
+    const url = await site.listen(listener((response) => response.body!.cancel().then(() => response)));
+    expect(await (await count(url, { to: 2 })).text()).to.equal('');
+  });
+
   it('breaks the connection and cancels the call if a write throws', async () => {
     const serve = listener((response) => response);
     const url = await site.listen((request, response) => {

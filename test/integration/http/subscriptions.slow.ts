@@ -8,7 +8,7 @@ import { createClient, type GatewayError } from '../../../src/entries/browser.js
 import { END_STREAM, encodeEnvelope, KEEP_ALIVE } from '../../../src/http/browser/envelope.js';
 import { defineService, implement, RpcError, serverStream, unary, type Worker } from '../../../src/index.js';
 import { until } from '../cluster/support.js';
-import { all, failure, Site } from './support.js';
+import { all, describeAdapters, failure } from './support.js';
 
 const follow = serverStream<{ after: number; to: number }, number, { after: string; to: number }>({
   idempotent: true,
@@ -18,8 +18,7 @@ const follow = serverStream<{ after: number; to: number }, number, { after: stri
 const Feed = defineService('feed', { follow });
 const Room = defineActor('room', { follow });
 
-describe('subscriptions', () => {
-  const site = new Site();
+describeAdapters('subscriptions', (site) => {
   const changes = new EventEmitter().setMaxListeners(0);
   let latest = 0;
   let worker: Worker;

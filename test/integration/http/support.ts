@@ -1,7 +1,13 @@
 import { once } from 'node:events';
 import { createServer, type RequestListener, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { createGateway, type GatewayOptions, toNodeListener, userOf } from '../../../src/http/index.js';
+import {
+  createGateway,
+  type FetchHandler,
+  type GatewayOptions,
+  toNodeListener,
+  userOf,
+} from '../../../src/http/index.js';
 import {
   bidiStream,
   type CallContext,
@@ -34,6 +40,22 @@ export const Web = defineService('test.web', {
 });
 export const Hidden = defineService('hidden', { secret: unary<unknown, string>() });
 
+type Adapter = 'node:http' | 'Fetch';
+
+/** Defines a suite once for each of the gateway's adapters. */
+export function describeAdapters(title: string, define: (site: Site) => void): void {
+  for (const adapter of ['node:http', 'Fetch'] as const)
+    describe(`${title} (${adapter})`, () => define(new Site(adapter)));
+}
+
+/** Hides a gateway and its bodies from `toNodeListener`, which then uses only `Request`, `Response` and their streams. */
+function throughFetch(gateway: FetchHandler): FetchHandler {
+  return async (request) => {
+    const response = await gateway(request);
+    return new Response(response.body?.pipeThrough(new TransformStream()), response);
+  };
+}
+
 /** A cluster of one worker, gateways in front of it, and what its handlers have seen. */
 export class Site {
   cluster!: Cluster;
@@ -43,7 +65,12 @@ export class Site {
   flooded = 0;
   /** The uploads that `collect` has read to their end. */
   completed = 0;
+  readonly adapter: Adapter;
   private readonly servers: Server[] = [];
+
+  constructor(adapter: Adapter = 'node:http') {
+    this.adapter = adapter;
+  }
 
   async start(): Promise<void> {
     const hidden = implement(Hidden, { secret: () => 'secret' });
@@ -53,7 +80,8 @@ export class Site {
 
   /** Serves a gateway, and returns its URL. */
   gateway(options: Partial<GatewayOptions> = {}, client = this.client): Promise<string> {
-    return this.listen(toNodeListener(createGateway(client, { services: [Web], logger: silentLogger, ...options })));
+    const gateway = createGateway(client, { services: [Web], logger: silentLogger, ...options });
+    return this.listen(toNodeListener(this.adapter === 'Fetch' ? throughFetch(gateway) : gateway));
   }
 
   async listen(listener: RequestListener): Promise<string> {

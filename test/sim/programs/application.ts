@@ -1,6 +1,6 @@
 import type { Clock, RpcError } from '../../../src/base/index.js';
 import type { ClusterClient } from '../../../src/client/index.js';
-import type { FetchHandler } from '../../../src/http/gateway.js';
+import type { FetchHandler } from '../../../src/http/index.js';
 import { reopenable, type Service } from '../../../src/rpc/index.js';
 import type { Machine } from '../whole/machine.js';
 import type { World } from '../whole/world.js';

@@ -8,7 +8,7 @@ import {
   readEnvelopes,
 } from '../../../src/http/browser/envelope.js';
 import { type ErrorJson, errorFromJson } from '../../../src/http/browser/gateway-error.js';
-import type { FetchHandler } from '../../../src/http/gateway.js';
+import type { FetchHandler } from '../../../src/http/index.js';
 import { hasRequest, messagesOf } from '../../../src/rpc/stream-input.js';
 import { systemClock } from '../../../src/system/index.js';
 import { hasReplyStream, isUpload, type Script, timeoutMsOf } from './program.js';

@@ -5,11 +5,11 @@ const APP = 'https://app.test';
 
 /** `rejected`, or the origin that may read the response, and whether it may send credentials. */
 function outcomeOf(origins: string[], headers: Record<string, string>): string {
-  const request = new Request('http://api.test/a/b', { method: 'POST', headers });
+  const request = { url: new URL('http://api.test/a/b'), method: 'POST', headers: new Headers(headers) };
   const settings = { hosts: ['api.test'], origins, responseHeaders: [], jobs: [] };
-  const response = new Headers();
+  const response = new Map<string, string>();
   try {
-    admitOrigin(request, new URL(request.url), settings as never, response);
+    admitOrigin(request, settings as never, response);
   } catch (error) {
     expect(error).to.have.property('reason', 'FORBIDDEN');
     return 'rejected';
