@@ -64,11 +64,11 @@ async function answer(handler: FetchHandler, incoming: Incoming, signal: AbortSi
   let request: NodeRequest;
   try {
     request = new NodeRequest(incoming, signal);
-    if (core === undefined) request.toForwardable();
+    if (core === undefined) request.toFetch();
   } catch {
     return failure('INVALID_ARGUMENT', 'the method, URL or a header of the request is invalid');
   }
-  return core === undefined ? fromResponse(await handler(request.toForwardable())) : await core(request);
+  return core === undefined ? fromResponse(await handler(request.toFetch())) : await core(request);
 }
 
 function fromResponse(response: Response): Answer {

@@ -39,22 +39,9 @@ export class NodeRequest implements HttpRequest {
     if (this.url.username !== '' || this.url.password !== '') throw new TypeError('the URL has credentials');
   }
 
-  /**
-   * Passing a signal to the constructor of `Request` takes a weak reference and a finalizer, which cost more than the rest of the
-   * object. Only a request that is passed on, as to `fetch`, needs them, and a hook must clone one with a body for that.
-   */
+  /** @throws TypeError if Fetch rejects the method or a header */
   toFetch(): Request {
-    if (isGetOrHead(this)) return this.toForwardable();
-    this.request ??= Object.defineProperties(this.build(null), {
-      signal: { value: this.signal },
-      clone: { value: cloneWithSignal },
-    });
-    return this.request;
-  }
-
-  /** The request for a handler that may pass it on. @throws TypeError if Fetch rejects the method or a header */
-  toForwardable(): Request {
-    this.request ??= this.build(this.signal);
+    this.request ??= this.build();
     return this.request;
   }
 
@@ -67,9 +54,10 @@ export class NodeRequest implements HttpRequest {
     return this.stream?.locked === true ? this.request?.body?.getReader() : this.takeReader();
   }
 
-  private build(signal: AbortSignal | null): Request {
+  private build(): Request {
+    const { method, url, signal } = this;
     if (!isGetOrHead(this)) this.stream = this.bodyStream();
-    const request = new Request(this.url.href, { method: this.method, body: this.stream, signal, duplex: 'half' });
+    const request = new Request(url.href, { method, body: this.stream, signal, duplex: 'half' });
     const { headers } = request;
     for (const [name, value] of this.fields) headers.append(name, value);
     return request;
@@ -92,10 +80,6 @@ export class NodeRequest implements HttpRequest {
     this.isBodyOpen = true;
     return readerOf(this.incoming);
   }
-}
-
-function cloneWithSignal(this: Request): Request {
-  return new Request(Request.prototype.clone.call(this), { signal: this.signal });
 }
 
 function readerOf(incoming: Incoming): BodyReader {

@@ -58,15 +58,15 @@ describeAdapters("the request that the gateway's hooks get", (site) => {
     expect((await response.toArray()).join('')).to.equal('{"items":[1,2]}');
   });
 
-  for (const [method, path, copyOf] of [
-    ['POST', 'echo', (given: Request) => new Request(given.clone())],
-    ['GET', 'count', (given: Request) => new Request(given)],
+  for (const [method, path, body] of [
+    ['POST', 'echo', 'other'],
+    ['GET', 'count', null],
   ] as const) {
     it(`aborts the signal of a ${method} and of its copy when the client disconnects`, async () => {
       const seen: Request[] = [];
       const url = await site.gateway({
         authenticate(given) {
-          seen.push(given, copyOf(given));
+          seen.push(given, new Request(given, { body }));
           return new Promise(() => undefined);
         },
       });
@@ -76,7 +76,8 @@ describeAdapters("the request that the gateway's hooks get", (site) => {
       await until(() => seen.length > 0);
       expect(seen.map(({ signal }) => signal.aborted)).to.eql([false, false]);
       sent.destroy();
-      await until(() => seen.every(({ signal }) => signal.aborted));
+      await until(() => seen[0]!.signal.aborted);
+      expect(seen.map(({ signal }) => signal.aborted)).to.eql([true, true]);
     });
   }
 });
