@@ -124,7 +124,9 @@ export class HttpExchange {
 
   /** Adds the handler's headers to those of the response, and returns them. Call it once. */
   finalHeaders(): ResponseHeaders {
-    for (const [name, value] of this.replyHeaders()) {
+    for (const [name, padded] of this.replyHeaders()) {
+      // HTTP/2 clients drop or reject a value that begins or ends with white space.
+      const value = padded.replace(/^[\t ]+|(?<![\t ])[\t ]+$/g, '');
       const earlier = name === 'set-cookie' || name === 'vary' ? this.headers.get(name) : undefined;
       this.headers.set(name, earlier === undefined ? value : [earlier, value].flat());
     }
