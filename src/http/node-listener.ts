@@ -90,13 +90,16 @@ async function send({ status, headers, body }: Answer, response: Outgoing, left:
     if (headers.has('x-accel-buffering')) (response as ServerResponse).flushHeaders();
     const write: Sink = (bytes) =>
       (response as Writable).write(bytes) ? undefined : once(response, 'drain', { signal: left });
-    if (streamed !== undefined) {
+    if (body instanceof Uint8Array) {
+      // With `end(body)`, Node.js would corrupt the Latin-1 characters of `content-disposition`.
+      (response as Writable).write(body);
+    } else if (streamed !== undefined) {
       streamed.sendTo(write);
       await streamed.sent;
     } else if (reader !== undefined) {
       for (let next = await reader.read(); !next.done; next = await reader.read()) await write(next.value);
     }
-    (response as Writable).end(body instanceof Uint8Array ? body : undefined);
+    response.end();
   } catch (error) {
     streamed?.close();
     reader?.cancel().catch(() => undefined);

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { expect } from 'chai';
 import { createGateway, type FetchHandler, toNodeListener } from '../../../src/http/index.js';
 import { Cluster, defineService, implement, RpcError, silentLogger, unary } from '../../../src/index.js';
-import { Site } from './support.js';
+import { post, Site } from './support.js';
 
 const Replies = defineService('replies', { send: unary<{ name: string; values: string[]; fails?: boolean }, void>() });
 
@@ -33,5 +33,15 @@ describe("a handler's headers behind toNodeListener", () => {
     sent.end(JSON.stringify({ name: 'set-cookie', values: ['a=1; ', '\tb=2', 'c=\xa0'] }));
     const [headers] = await once(sent, 'response').finally(() => session.destroy());
     expect(headers['set-cookie']).to.eql(['a=1;', 'b=2', 'c=\xa0']);
+  });
+
+  it('keep the Latin-1 characters of content-disposition, in a reply and in an error', async () => {
+    const url = await site.listen(toNodeListener(gateway));
+    const value = `attachment; filename="é.txt"; filename*=UTF-8''%C3%A9.txt`;
+    for (const fails of [false, true]) {
+      const body = JSON.stringify({ name: 'content-disposition', values: [value], fails });
+      const response = await post(`${url}/replies/send`, body);
+      expect(response.headers.get('content-disposition')).to.equal(value);
+    }
   });
 });
