@@ -70,6 +70,8 @@ export function publicError(thrown: unknown): RpcError {
 /** Whether the cluster has rejected a certificate, or the gateway's own lacks a permission. */
 function isDenial(error: RpcError): boolean {
   if (error.code === 'UNAUTHENTICATED') return !isPublicReason(error.reason) || isInternalError(error);
+  // A worker that lacks the permissions for its actors or partitions rejects calls with another code.
+  if (error.code !== 'PERMISSION_DENIED') return false;
   // Once a handler has run, the denial may be that of a nested call. The message begins with the role that was denied.
   return lacksPermission(error) && (!error.maybeExecuted || error.message.startsWith('client '));
 }
