@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import type { Page } from 'playwright-core';
+import type { ClusterHistory } from '../../../src/dashboard/snapshot.js';
 import { skip } from '../../support/skip.js';
 import { type Started, until } from '../cli/flotilla.js';
 import { TestBrowser } from './browser.js';
@@ -27,13 +28,8 @@ describe('a worker that restarts, in the dashboard and in flotilla status', () =
 
   /** The calls per second of a worker in the charts of a page that is opened now. */
   async function chartedCalls(id: string): Promise<number[]> {
-    const rates = await page.evaluate<(number | null)[] | undefined>(`new Promise((resolve) => {
-      const live = new EventSource('/dashboard/live');
-      live.addEventListener('history', ({ data }) => {
-        live.close();
-        resolve(JSON.parse(data).workers['${id}']?.callsPerS);
-      });
-    })`);
+    const response = await fetch(new URL('/dashboard/history', page.url()));
+    const rates = ((await response.json()) as ClusterHistory).workers[id]?.callsPerS;
     return (rates ?? []).filter((rate): rate is number => rate !== null && rate > 0);
   }
 
