@@ -94,6 +94,12 @@ describe('the page of a load test', () => {
     await until(() => seconds() >= 1);
     await killed.signal('SIGKILL');
     await startWorker('w3');
+    // On a busy machine, the client can take seconds to find the worker and connect to it.
+    await until(async () => {
+      const { stdout } = await sandbox.run(['top', '--once', '--json']);
+      const rows: { id: string; callsPerS?: number }[] = JSON.parse(stdout);
+      return rows.some(({ id, callsPerS = 0 }) => id === 'w3' && callsPerS > 0);
+    });
     const joinedAt = seconds();
     await until(() => seconds() >= joinedAt + 4);
     expect((await test.signal('SIGINT')).stderr).to.include('wrote report.html');
