@@ -15,7 +15,9 @@ export class HeapBudget {
   /** The estimates of all messages that running handlers have received from streams, and may have kept. */
   private readonly received = new Tally();
   private receivedBytes = 0;
-  /** How much of that they can have kept: what the survivors of garbage collections have grown by meanwhile. */
+  /** The received messages that are still held: the unread ones, and the one that each handler has got last. */
+  currentBytes = 0;
+  /** How much of the received messages can be alive: what the survivors of garbage collections have grown by meanwhile. */
   private keptBytes = 0;
   private survivedBytes = 0;
   /** The survivors that ended handlers have kept, and that V8 has not collected yet. */
@@ -41,7 +43,8 @@ export class HeapBudget {
   receive(fingerprint: string, bytes: number): boolean {
     this.unmeasuredBytes += bytes;
     if (this.unmeasuredBytes >= MEASURED_BYTES) this.measure();
-    const exceedsReserve = this.keptBytes > this.reserveBytes;
+    // Handlers that keep only their current message were admitted by `hold`, up to the same limit, and must be able to continue.
+    const exceedsReserve = this.keptBytes - this.currentBytes > this.reserveBytes;
     if (exceedsReserve && this.estimateLiveBytes() > this.limitFor(this.received.of(fingerprint))) return false;
     this.receivedBytes += bytes;
     this.received.add(fingerprint, bytes);

@@ -72,6 +72,7 @@ describe('a heap of 800 bytes', () => {
 describe('the messages that handlers have received, in a heap of 80 MiB', () => {
   const MiB = 2 ** 20;
   let survivedMiB: number;
+  let usedMiB: number;
   let collectedMiB: number | undefined;
   let measurements: number;
   let budget: HeapBudget;
@@ -92,6 +93,7 @@ describe('the messages that handlers have received, in a heap of 80 MiB', () => 
 
   beforeEach(() => {
     survivedMiB = 20;
+    usedMiB = 80;
     collectedMiB = undefined;
     measurements = 0;
     const survivedBytes = (): number => {
@@ -99,7 +101,7 @@ describe('the messages that handlers have received, in a heap of 80 MiB', () => 
       return survivedMiB * MiB;
     };
     const collectedBytes = (): number => (collectedMiB ?? survivedMiB) * MiB;
-    budget = new HeapBudget({ bytesMax: 80 * MiB, usedBytes: () => 80 * MiB, survivedBytes, collectedBytes });
+    budget = new HeapBudget({ bytesMax: 80 * MiB, usedBytes: () => usedMiB * MiB, survivedBytes, collectedBytes });
   });
 
   for (const [name, startMiB, keptMiB, accepted] of [
@@ -123,6 +125,19 @@ describe('the messages that handlers have received, in a heap of 80 MiB', () => 
     for (let stream = 0; stream < 9; stream += 1) receive(claim(), 5, 0);
     survivedMiB += 45;
     expect(receive(claim(), 1, 0)).to.equal(0);
+  });
+
+  it('do not include the current messages of loops, which continue in the heap that they have filled', () => {
+    usedMiB = 20;
+    const loops = Array.from({ length: 40 }, () => claim());
+    for (const loop of loops) {
+      receive(loop, 1, 1);
+      loop.change(MiB);
+    }
+    expect(survivedMiB).to.equal(60);
+    survivedMiB += 1;
+    expect(loops.map((loop) => receive(loop, 5, 0))).to.deep.equal(Array(40).fill(5));
+    expect(receive(claim(), 1_000, 1)).to.be.below(12);
   });
 
   it('leave a second reserve to another certificate', () => {
