@@ -16,6 +16,7 @@ const EXPLANATIONS: readonly ((call: Call, history: History) => boolean)[] = [
   ({ script, error }) => hasInvalidInput(script) && error?.reason === 'INPUT_INVALID',
   isDenied,
   hasTimedOutAsPlanned,
+  hasTimedOutBeforeFailover,
   ({ isAbandoned }) => isAbandoned === true,
   lacksWorker,
   isBlocked,
@@ -34,6 +35,16 @@ function isDenied({ script, caller, error }: Call, { program }: History): boolea
 /** Its timeout is short, so it may also be shed while it waits behind other calls. */
 function hasTimedOutAsPlanned({ script, error }: Call): boolean {
   return script.ending === 'hangs' && (error?.reason === 'DEADLINE' || error?.reason === 'OVERLOADED');
+}
+
+/**
+ * An idempotent unary call is sent without a ping, and that of an actor has no other worker until the dead owner's lease has expired.
+ * If its short timeout ends first, it fails with the error of its only attempt.
+ */
+export function hasTimedOutBeforeFailover({ script, episode, error, startedMs, endedMs = NEVER }: Call): boolean {
+  const { kind, isIdempotent } = script.method;
+  if (kind !== 'actor' || !isIdempotent || script.ending !== 'hangs' || episode.kind !== 'death') return false;
+  return error?.reason === 'CONNECTION_LOST' && endedMs >= startedMs + timeoutMsOf(script);
 }
 
 /** The only worker of its service was stopped before the call could start. */

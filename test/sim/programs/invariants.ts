@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { DEATH_NOTICED_MS } from './episodes.js';
-import { isExplained } from './explanations.js';
+import { hasTimedOutBeforeFailover, isExplained } from './explanations.js';
 import { rejectionOf } from './handlers.js';
 import { type Call, type History, rootOf } from './history.js';
 import { hasReplyStream, isUpload, REPLIES } from './program.js';
@@ -71,7 +71,9 @@ export const INVARIANTS: readonly Invariant[] = [
       const isOwnError = nested.length === 0 && !writes && !isThroughGateway && isAbandoned === false;
       return method.isIdempotent && isRepeatable && isOwnError;
     },
-    check({ error, replies }) {
+    check(call) {
+      if (hasTimedOutBeforeFailover(call)) return undefined;
+      const { error, replies } = call;
       const wasNotRetried = error?.reason === 'CONNECTION_LOST' && (error.attempts?.length ?? 0) < 2;
       return wasNotRetried && replies.length === 0 ? 'it was not retried' : undefined;
     },
