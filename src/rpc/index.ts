@@ -67,7 +67,8 @@ export {
   restoreMessage,
 } from './messages/encoding.js';
 export { HeapClaim } from './messages/heap-claim.js';
-export { BackgroundCompressor, type CompressionPolicy, readPayload } from './messages/payload.js';
+export { encodePacked } from './messages/packed-encoder.js';
+export { BackgroundCompressor, type CompressionPolicy, readPayload, UnreadPayload } from './messages/payload.js';
 export { isReopenable, reopenable } from './messages/reopenable.js';
 export { MessageSource } from './messages/source.js';
 export { isCollection, isNodeStream } from './messages/source-kinds.js';
@@ -166,9 +167,10 @@ export {
 } from './slot-service.js';
 export { hasRequest, type Messages, messagesOf, type RequestAndMessages, withMessages } from './stream-input.js';
 export { printableReason, readUnready, unreadyError, unreadyReasonOf } from './unready.js';
+export { CapturedMessage } from './wire/captured-message.js';
 export { LANE_PAYLOAD_MAX, type PartitionAddress } from './wire/frame.js';
 export { DIALECT } from './wire/marks.js';
 export { decodeMessage, encodeMessage, joinedMessage } from './wire/message.js';
-export { isBytes } from './wire/sendable.js';
+export { isBytes, isCopiedAsFields } from './wire/sendable.js';
 export { lastDecoded, OBJECT_KEYS_MAX } from './wire/weights.js';
 export { unchecked, withRequest } from './with-request.js';

@@ -97,6 +97,8 @@ export interface MethodDefinition<
   readonly isCleanup?: boolean;
   /** Methods of a worker with the same group share their slots. @internal */
   readonly slotGroup?: string;
+  /** Set if the handler also accepts its input as an `UnreadPayload`. @internal */
+  readonly takesUnreadPayload?: boolean;
   /**
    * Set if only the owner of a shard accepts a call. Methods that share this function have the same owners. It is a
    * plain function of the input, so that browsers and other copies of the package can use the definition.

@@ -19,13 +19,15 @@ import { collectionWeight, numberKeyWeight, objectWeight, WEIGHT } from '../wire
  *
  * Returns `undefined` if the message has an unusual value or exceeds a limit. It must then be encoded as MessagePack, which
  * is also the source of all errors.
+ *
+ * @param accepts is asked before each object is read, and returns false for one that must not be packed
  */
-export function encodePacked(value: object): EncodedMessage | undefined {
+export function encodePacked(value: unknown, accepts?: ObjectFilter): EncodedMessage | undefined {
   // A getter may send another message, which then finds no buffer and allocates its own.
   const borrowed = idleScratch ?? new Scratch(Buffer.allocUnsafeSlow(SCRATCH_BYTES));
   idleScratch = undefined;
   lastBlock.release();
-  const encoder = new PackedEncoder(borrowed);
+  const encoder = new PackedEncoder(borrowed, accepts);
   try {
     return encoder.encode(value);
   } catch {
@@ -57,6 +59,7 @@ const SCRATCH_RETAIN_BYTES = 1024 * 1024;
 const HEAD_BYTES_MAX = 16;
 
 type Fields = Readonly<Record<string, unknown>>;
+type ObjectFilter = (value: object) => boolean;
 
 /** Writes one message in one pass. A method that returns a boolean returns whether its value can be packed. */
 class PackedEncoder {
@@ -72,12 +75,14 @@ class PackedEncoder {
   private weight = 1;
   private isPlain = true;
   private readonly literals: object[] = [];
+  private readonly accepts: ObjectFilter | undefined;
 
-  constructor(scratch: Scratch) {
+  constructor(scratch: Scratch, accepts: ObjectFilter | undefined) {
     this.scratch = scratch;
+    this.accepts = accepts;
   }
 
-  encode(value: object): EncodedMessage | undefined {
+  encode(value: unknown): EncodedMessage | undefined {
     if (!this.value(value, 0) || this.weight > LIMITS.messageElementsMax) return undefined;
     // A translation would also honour a hidden `toJSON` of a literal.
     if (!isPlainString(this.text) || !(this.isPlain || this.literals.every(isCopiedAsFields))) return undefined;
@@ -115,6 +120,7 @@ class PackedEncoder {
   }
 
   private object(value: object, depth: number): boolean {
+    if (this.accepts?.(value) === false) return false;
     if (Array.isArray(value)) return value.constructor === Array && this.array(value, depth);
     const isInstance = !isLiteral(value);
     if (isInstance && !isCopiedAsFields(value)) return this.builtIn(value, depth);

@@ -151,6 +151,17 @@ export function readPayload(flags: number, bytes: Buffer, start: number, end: nu
   return decodeEitherFormat(plain, 0, plain.length);
 }
 
+/** A copy of a payload within the size limit, for {@link readPayload} in another thread or process. */
+export class UnreadPayload {
+  readonly flags: number;
+  readonly bytes: Buffer;
+
+  constructor(flags: number, bytes: Buffer, start: number, end: number) {
+    this.flags = flags;
+    this.bytes = Buffer.from(bytes.subarray(start, end));
+  }
+}
+
 function decodeEitherFormat(bytes: Buffer, start: number, end: number): unknown {
   return isPacked(bytes, start, end) ? decodePacked(bytes, start, end) : decodeMessage(bytes, start, end);
 }

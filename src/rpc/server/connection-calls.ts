@@ -6,7 +6,7 @@ import type { MessageReceiver } from '../messages/encoding.js';
 import { BUFFER_SETTING, HEAP_SETTING, MEMORY_WARNING } from '../messages/flow/connection-memory.js';
 import type { FlowControl } from '../messages/flow/flow-control.js';
 import { COUNTED_BYTES, HeapClaim } from '../messages/heap-claim.js';
-import { type CompressionPolicy, messageBytes, readPayload } from '../messages/payload.js';
+import { type CompressionPolicy, messageBytes, readPayload, UnreadPayload } from '../messages/payload.js';
 import { movedError } from '../moved.js';
 import { overloaded } from '../overload/errors.js';
 import { unreadyError } from '../unready.js';
@@ -251,7 +251,7 @@ export class ConnectionCalls implements MessageReceiver {
   }
 
   /**
-   * Decodes a message of a call, and counts its memory.
+   * Decodes a message of a call, unless only a pool's runner needs its value, and counts its memory.
    *
    * @throws RpcError `OVERLOADED`, `MESSAGE_UNDECODABLE`, `MESSAGE_TOO_LARGE`
    */
@@ -260,6 +260,9 @@ export class ConnectionCalls implements MessageReceiver {
     const sizeBytes = messageBytes(flags, bytes, start, end);
     if (sizeBytes <= bytesMax) this.hold(call, sizeBytes);
     call.request = call.served.requests?.copy(flags, bytes, start, end, sizeBytes);
+    const { definition, isIntercepted } = call.served;
+    if (definition.takesUnreadPayload === true && !isIntercepted && sizeBytes <= bytesMax)
+      return new UnreadPayload(flags, bytes, start, end);
     const message = readPayload(flags, bytes, start, end, bytesMax);
     // A stream of inputs has its claim already, and counts its messages as they are queued.
     if (lastDecoded.heapBytes >= COUNTED_BYTES && call.heap === undefined)

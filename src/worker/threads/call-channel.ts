@@ -1,8 +1,10 @@
 import { describeThrown, operationError, type Path, RpcError } from '../../base/index.js';
-import type { CallMessage, CallStart, Link } from './messages.js';
-import { isPlainValue, type OtherThread, type ProxyOperation, type Reference, References } from './references.js';
+import { asRejection, isBytes } from '../../rpc/index.js';
+import type { CallMessage, CallStart, Link, SentValue } from './messages.js';
+import { isPlainValue, isSentAsFields, type OtherThread, type ProxyOperation, References } from './references.js';
 import { activeTrace, withinTrace } from './trace.js';
-import { type Packed, pack, smallJson, unpack } from './values.js';
+import { capturedValue, decodeValue, encodeValue } from './value-bytes.js';
+import { pack, unpack } from './values.js';
 
 interface PendingResult {
   resolve(value: unknown): void;
@@ -12,13 +14,24 @@ interface PendingResult {
 interface WorkerSide {
   /** Receives the outcome of the handler. */
   readonly output: PendingResult;
+  /** Whether outputs may stay encoded, because the worker only sends them on. */
+  readonly forwardsOutput: boolean;
   /** Returns the target of operations that name none. */
   access(): unknown;
 }
 
+/** The result of `next` in a handler's stream of outputs. Its message crosses alone, so that it can stay encoded. */
+export class Yielded {
+  readonly message: unknown;
+
+  constructor(message: unknown) {
+    this.message = message;
+  }
+}
+
 /**
- * Connects the worker with the runner of one call. Plain data is copied, and other values are accessed through proxies.
- * A call that needs none of those takes one message in each direction.
+ * Connects the worker with the runner of one call. Plain data crosses as the bytes of a message. Any other value is cloned,
+ * and what cannot be copied is accessed through proxies. A call that needs none of those takes one message in each direction.
  *
  * The runner waits synchronously for each use of an object in the worker, so that getters and synchronous methods work;
  * a method's promise is returned without waiting for it. The worker never waits: functions of the runner return
@@ -50,23 +63,21 @@ export class CallChannel implements OtherThread {
   }
 
   /** Posts the message that `wrap` makes of a value. @throws RpcError if the value cannot be passed */
-  send(value: unknown, wrap: (packed: Packed<Reference>) => CallMessage | CallStart): void {
-    const json = this.lazyReferences === undefined ? smallJson(value) : undefined;
-    if (json !== undefined) {
-      this.link.post(wrap(json));
-      return;
-    }
+  send(value: unknown, wrap: (sent: SentValue) => CallMessage | CallStart): void {
     const describe = (item: object | symbol, path: Path) =>
       this.lazyReferences === undefined && isPlainValue(item) ? undefined : this.references.describe(item, path);
-    this.link.post(wrap(pack(value, describe, this.link.sharesMemory)));
+    const bytes = encodeValue(value, (object) => this.isCopied(object));
+    this.link.post(wrap(bytes ?? pack(value, describe, this.link.sharesMemory)));
   }
 
-  unpack(packed: Packed<Reference>): unknown {
-    return unpack(packed, (reference) => this.references.restore(reference));
+  /** @throws RpcError `MESSAGE_UNDECODABLE` */
+  unpack(sent: SentValue): unknown {
+    if (isBytes(sent)) return decodeValue(sent);
+    return unpack(sent, (reference) => this.references.restore(reference));
   }
 
   /** Sends the outcome of the handler. */
-  finish(type: 'resolve' | 'reject', value: unknown): void {
+  finish(type: 'resolve' | 'reject' | 'undecodable', value: unknown): void {
     this.reply(type, CALL_ID, value);
   }
 
@@ -96,11 +107,13 @@ export class CallChannel implements OtherThread {
     this.release();
   }
 
-  receive([type, , id, packed, trace]: CallMessage): void {
+  receive([type, , id, sent, trace]: CallMessage): void {
     if (this.isClosed) return;
+    const isOutput = type === 'yield' || type === 'return' || (type === 'resolve' && id === CALL_ID);
+    const staysEncoded = isOutput && this.worker?.forwardsOutput === true && isBytes(sent);
     let value: unknown;
     try {
-      value = this.unpack(packed);
+      value = staysEncoded ? capturedValue(sent) : this.unpack(sent);
     } catch (error) {
       // The value exceeds a limit of the message decoder.
       if (type === 'use') this.reply('reject', id, error);
@@ -112,6 +125,8 @@ export class CallChannel implements OtherThread {
       this.serve(id, () => withinTrace(trace, () => this.references.use({ target, ...operation })));
     } else if (type === 'abort') this.references.abort(id, value);
     else if (type === 'drop') this.references.drop(id);
+    else if (type === 'yield') this.take(id)?.resolve({ done: false, value });
+    else if (type === 'undecodable') this.take(id)?.reject(asRejection(value as RpcError));
     else if (type !== 'close') this.take(id)?.[type === 'reject' ? type : 'resolve'](value);
     if (type === 'close' || type === 'return') this.release();
   }
@@ -151,7 +166,7 @@ export class CallChannel implements OtherThread {
 
   settle(id: number, promise: PromiseLike<unknown>): void {
     promise.then(
-      (value) => this.reply('resolve', id, value),
+      (value) => (value instanceof Yielded ? this.reply('yield', id, value.message) : this.reply('resolve', id, value)),
       (error: unknown) => this.reply('reject', id, error),
     );
   }
@@ -169,6 +184,12 @@ export class CallChannel implements OtherThread {
   private get references(): References {
     this.lazyReferences ??= new References(this);
     return this.lazyReferences;
+  }
+
+  /** Whether the other side may get an object as a caller would get it in a message. */
+  private isCopied(object: object): boolean {
+    if (this.lazyReferences?.has(object) === true) return false;
+    return isPlainValue(object) || (!this.isMain && isSentAsFields(object));
   }
 
   private release(): void {
@@ -208,7 +229,7 @@ export class CallChannel implements OtherThread {
     }
   }
 
-  private reply(type: 'resolve' | 'reject' | 'abort', id: number, value: unknown): void {
+  private reply(type: CallMessage[0], id: number, value: unknown): void {
     try {
       this.post(type, id, value);
     } catch (thrown) {
@@ -226,7 +247,7 @@ export class CallChannel implements OtherThread {
     // Packing the value can take an id, so this is evaluated afterwards.
     const isLast = (): boolean => type === 'resolve' && id === CALL_ID && this.lastId === CALL_ID;
     const trace = type === 'use' ? activeTrace() : undefined;
-    this.send(value, (packed) => [isLast() ? 'return' : type, this.call, id, packed, trace]);
+    this.send(value, (sent) => [isLast() ? 'return' : type, this.call, id, sent, trace]);
     if (isLast()) this.release();
   }
 

@@ -6,6 +6,7 @@ import { FlotillaError, isError, messageOrCause, offAbort, onAbort, typeOf } fro
 import {
   type Implementation,
   implement,
+  isBytes,
   MessageSource,
   type MethodDefinition,
   methodName,
@@ -17,7 +18,7 @@ import { LIFECYCLE_PREFIX } from '../lifecycle.js';
 import { UnreadyCauses } from '../readiness/causes.js';
 import { ReadinessMonitor } from '../readiness/monitor.js';
 import { isReadiness } from '../readiness/readiness.js';
-import { CallChannel } from './call-channel.js';
+import { CallChannel, Yielded } from './call-channel.js';
 import { reportFatalErrorsTo } from './fatal-report.js';
 import { handlerContext } from './handler-context.js';
 import { importModule } from './import-module.js';
@@ -104,10 +105,12 @@ function receive(message: ToRunner): void {
   }
 }
 
-async function run([, id, method, packed, trace, facts, remainingMs]: CallStart): Promise<void> {
+async function run([, id, method, sent, trace, facts, remainingMs]: CallStart): Promise<void> {
   const channel = new CallChannel(link, id);
   channels.set(id, channel);
   tasks += 1;
+  /** How an exception is reported. */
+  let failure: 'reject' | 'undecodable' = 'reject';
   try {
     // Another handler may be on the stack, reading its signal or waiting for the worker.
     await undefined;
@@ -116,9 +119,12 @@ async function run([, id, method, packed, trace, facts, remainingMs]: CallStart)
     if (served === undefined) {
       throw new FlotillaError('SERVICE_INVALID', `the module has changed, and has no handler for ${method}`);
     }
+    if (isBytes(sent)) failure = 'undecodable';
+    const input = channel.unpack(sent);
+    failure = 'reject';
     const { kind, batch } = served.definition;
     const context = handlerContext(channel, facts, remainingMs, batch !== undefined);
-    const result = rootContext.run(() => withinTrace(trace, () => served.handler(channel.unpack(packed), context)));
+    const result = rootContext.run(() => withinTrace(trace, () => served.handler(input, context)));
     const isStream = kind === 'serverStream' || kind === 'bidiStream';
     // Some streams begin to flow in a microtask.
     const output = isStream && !('then' in Object(result)) ? result : await result;
@@ -132,7 +138,7 @@ async function run([, id, method, packed, trace, facts, remainingMs]: CallStart)
     else if (isStream) channel.finish('resolve', withinTrace(trace, startStream));
     else channel.finish('resolve', output);
   } catch (error) {
-    channel.finish('reject', error);
+    channel.finish(failure, error);
   }
   if (channel.isClosed) channels.delete(id);
   tasks -= 1;
@@ -163,12 +169,15 @@ async function* stream(outputs: MessageSource, signal: AbortSignal): AsyncGenera
 }
 
 /** Reads the first message now, as the main thread would. A generator that wraps a flowing stream misses what precedes its start. */
-function started(outputs: AsyncGenerator<unknown, void>): AsyncIterable<unknown> {
+function started(outputs: AsyncGenerator<unknown, void>): object {
   const first = outputs.next();
   first.catch(() => undefined);
   const unread = [first];
-  const iterator = { next: () => unread.shift() ?? outputs.next(), return: () => outputs.return(undefined) };
-  return { [Symbol.asyncIterator]: () => iterator };
+  const next = async (): Promise<Yielded | IteratorReturnResult<void>> => {
+    const result = await (unread.shift() ?? outputs.next());
+    return result.done === true ? result : new Yielded(result.value);
+  };
+  return { [Symbol.asyncIterator]: () => ({ next, return: () => outputs.return(undefined) }) };
 }
 
 async function shutDown(): Promise<void> {

@@ -2,6 +2,7 @@ import { type Clock, FlotillaError, type Logger } from '../../base/index.js';
 import {
   type CallContext,
   earlierNamesOf,
+  hasStreamInput,
   type Implementation,
   type Messages,
   type MethodDefinition,
@@ -98,8 +99,9 @@ export class HandlerPools {
     for (const [name, definition] of Object.entries(service.methods)) {
       const method = methodName(service.name, name);
       const sharesSlots = definition.concurrency === undefined;
+      const own = { ...definition, takesUnreadPayload: takesUnreadPayload(definition) };
       // One slot for each runner, so that calls do not wait here while other workers are free.
-      methods[name] = sharesSlots ? { ...definition, concurrency: pool.size, slotGroup } : definition;
+      methods[name] = sharesSlots ? { ...own, concurrency: pool.size, slotGroup } : own;
       handlers[name] = pooledHandler(pool, method, definition);
       const isHeldByLender = () => sharesSlots || [...pool.lenders].some((lender) => lender.method === method);
       for (const calledName of [method, ...earlierNamesOf({ name: method, definition })]) {
@@ -135,11 +137,15 @@ function checkHooks(services: readonly Implementation[], module: string, impleme
   }
 }
 
+/** Schemas and batching run in the main thread, and so does the queue that limits the memory of a stream of inputs. */
+function takesUnreadPayload({ kind, input, batch }: MethodDefinition): boolean {
+  return !hasStreamInput(kind) && input === undefined && batch === undefined;
+}
+
 function pooledHandler(pool: Pool, method: string, definition: MethodDefinition): UntypedHandler {
   const { kind } = definition;
-  const hasOneInput = kind === 'unary' || kind === 'serverStream';
   const submit = (input: unknown, context: CallContext): PooledCall => {
-    const wrapped = hasOneInput ? input : withMessages(input, generatorOf(messagesOf(input)));
+    const wrapped = hasStreamInput(kind) ? withMessages(input, generatorOf(messagesOf(input))) : input;
     return new PooledCall(pool, method, definition, wrapped, context);
   };
   if (kind === 'unary' || kind === 'clientStream') {

@@ -1,8 +1,10 @@
 /** What a worker and one of its runners (a thread or child process that runs handlers) send each other. */
 import { Deserializer, Serializer } from 'node:v8';
-import type { MethodDefinition } from '../../rpc/index.js';
+import type { MessagePort } from 'node:worker_threads';
+import { isBytes, type MethodDefinition } from '../../rpc/index.js';
 import type { Reference } from './references.js';
 import type { TraceCarrier } from './trace.js';
+import type { ValueBytes } from './value-bytes.js';
 import type { Packed, PackedError } from './values.js';
 
 /** Messages are tuples, which are cheaper to clone than objects. */
@@ -28,11 +30,14 @@ export interface Uncaught {
   readonly origin: NodeJS.UncaughtExceptionOrigin;
 }
 
+/** Plain data is sent as bytes, and any other value as a structured clone. */
+export type SentValue = ValueBytes | Packed<Reference>;
+
 export type CallStart = readonly [
   type: 'call',
   call: number,
   method: string,
-  input: Packed<Reference>,
+  input: SentValue,
   trace: TraceCarrier | undefined,
   facts: string,
   remainingMs: number | undefined,
@@ -40,13 +45,14 @@ export type CallStart = readonly [
 
 /**
  * `use` carries a `ProxyOperation`, and `resolve` and `reject` its outcome, or that of the handler. `return` is the
- * output of a handler that has used no proxy, and closes the call's channel.
+ * output of a handler that has used no proxy, and closes the call's channel. `yield` is one output of a stream.
+ * `undecodable` replaces the outcome of a handler whose input cannot be decoded.
  */
 export type CallMessage = readonly [
-  type: 'use' | 'resolve' | 'reject' | 'return' | 'abort' | 'drop' | 'close',
+  type: 'use' | 'resolve' | 'reject' | 'return' | 'yield' | 'undecodable' | 'abort' | 'drop' | 'close',
   call: number,
   id: number,
-  value: Packed<Reference>,
+  value: SentValue,
   trace: TraceCarrier | undefined,
 ];
 
@@ -79,16 +85,31 @@ export const PHASE = { running: 0, inspected: 1, exiting: 2 } as const;
 /** The key of the global symbol under which a thread offers `assess` of `prepareThreadExit` to its worker's inspector. */
 export const CAN_INTERRUPT = 'flotilla-rpc.can-interrupt';
 
-/** Encodes a message for a pipe: its length, then its JSON if it has only simple items, or else its structured clone. */
+/** Posts a message to another thread, which takes over the bytes of its value. */
+export function postTo(port: MessagePort, message: readonly unknown[]): void {
+  const value = message[VALUE_INDEX];
+  port.postMessage(message, isBytes(value) ? [value.buffer as ArrayBuffer] : []);
+}
+
+/**
+ * Encodes a message for a pipe: its length, then its structured clone. If its value is bytes, they follow the JSON of the other
+ * items and a line break instead.
+ */
 export function encodeFrame(message: readonly unknown[]): Buffer {
-  const isSimple = message.every((item) => typeof item === 'string' || item === undefined || Number.isFinite(item));
-  const frame = isSimple ? Buffer.from(`....${JSON.stringify(message)}`) : serialized(message);
+  const value = message[VALUE_INDEX];
+  const frame = isBytes(value)
+    ? Buffer.concat([Buffer.from(`....${JSON.stringify(message.with(VALUE_INDEX, null))}\n`), value])
+    : serialized(message);
   frame.writeUInt32LE(frame.length);
   return frame;
 }
 
 function decodeFrame(body: Buffer): unknown {
-  if (body[0] === JSON_START) return (JSON.parse(body.toString()) as unknown[]).map((item) => item ?? undefined);
+  if (body[0] === JSON_START) {
+    const end = body.indexOf(LINE_BREAK);
+    const items = (JSON.parse(body.toString(undefined, 0, end)) as unknown[]).map((item) => item ?? undefined);
+    return items.with(VALUE_INDEX, body.subarray(end + 1));
+  }
   const deserializer = new Deserializer(body);
   deserializer.readHeader();
   return deserializer.readValue();
@@ -132,5 +153,8 @@ export class FrameReader<Message> {
   }
 }
 
+/** Where a {@link CallStart} or a {@link CallMessage} has its value. */
+const VALUE_INDEX = 3;
 const JSON_START = '['.charCodeAt(0);
+const LINE_BREAK = '\n'.charCodeAt(0);
 const NO_LENGTH = Buffer.alloc(4);

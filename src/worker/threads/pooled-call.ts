@@ -6,6 +6,7 @@ import {
   type BatchContext,
   type CallContext,
   type CallGroup,
+  callOf,
   isExemptFromShedding,
   type JobCall,
   jobCallOf,
@@ -122,7 +123,8 @@ export class PooledCall implements RunningCall, TimedCall {
     for (const job of this.jobs) job.onStart();
     for (const timer of this.queueTimers) timer.start();
     const access = () => contextAccess(context, (target, isStream) => this.lend(target, isStream));
-    const channel = new CallChannel(runner.runtime, id, { output: this.output, access });
+    const forwardsOutput = !this.needsOutputValues();
+    const channel = new CallChannel(runner.runtime, id, { output: this.output, forwardsOutput, access });
     this.running = { runner, id, channel };
     if (this.definition.kind !== 'unary' && this.isFromWorker()) this.pool.nestedStreams.add(this);
     try {
@@ -165,6 +167,13 @@ export class PooledCall implements RunningCall, TimedCall {
     this.sibling = call;
     call.begin(runner);
     return true;
+  }
+
+  /** Whether an interceptor, a job or a part of the method's definition reads the outputs in the main thread. */
+  private needsOutputValues(): boolean {
+    const { output, batch, resume } = this.definition;
+    const isIntercepted = callOf(this.context)?.served?.isIntercepted ?? true;
+    return isIntercepted || this.jobs.length > 0 || (output ?? batch ?? resume) !== undefined;
   }
 
   /** @param id the worker; by default any */

@@ -10,7 +10,7 @@ import {
   typeOf,
 } from '../../base/index.js';
 import { MetadataEntry, MetadataLeadership, MetadataLease, MetadataLock, MetadataWatch } from '../../metadata/index.js';
-import { isReopenable, MessageSource, type Messages, reopenable } from '../../rpc/index.js';
+import { isCopiedAsFields, isReopenable, MessageSource, type Messages, reopenable } from '../../rpc/index.js';
 import { fromWire, isData, type PackedError, packError, toWire, unpackError } from './values.js';
 
 /** Marks an object that stays in the main thread although it could be copied. */
@@ -28,6 +28,11 @@ export const PROXY = Symbol('proxy');
 /** Whether a value is copied, in a channel that has no proxies yet. */
 export function isPlainValue(value: object | symbol): boolean {
   return !types.isProxy(value) && isData(value);
+}
+
+/** Whether a runner sends only the fields of a class instance, as a message would. */
+export function isSentAsFields(value: object): boolean {
+  return !types.isProxy(value) && isCopiedAsFields(value) && !(value instanceof MetadataEntry);
 }
 
 /** What is sent for a value that is not plain data. */
@@ -89,6 +94,11 @@ export class References {
 
   constructor(other: OtherThread) {
     this.other = other;
+  }
+
+  /** Whether an object is sent by reference although it may look like plain data. */
+  has(value: object): boolean {
+    return this.proxies.has(value) || this.shared.has(value);
   }
 
   /** `undefined` for plain data. @throws RpcError `INPUT_INVALID` for a value that cannot be passed */

@@ -8,7 +8,7 @@ import { releaseFlagLock } from './addon-stack.js';
 import { type Death, deathAtHeapLimit, deathByExit, deathBySignal, deathOfThread } from './death.js';
 import { FatalReport } from './fatal-report.js';
 import type { PoolSettings } from './in-threads.js';
-import { encodeFrame, FrameReader, type FromRunner, type Link, SHARED, type ToRunner } from './messages.js';
+import { encodeFrame, FrameReader, type FromRunner, type Link, postTo, SHARED, type ToRunner } from './messages.js';
 import { inheritedEnvironment, inheritedFlags, threadEntry } from './node-flags.js';
 import { childrenOf, childrenOfProcess, killTree } from './process-tree.js';
 import type { Reaper } from './reaper.js';
@@ -62,7 +62,7 @@ export function startThread(
   return {
     sharesMemory: true,
     post(message) {
-      port.postMessage(message);
+      postTo(port, message);
       Atomics.add(shared, SHARED.posted, 1);
       Atomics.notify(shared, SHARED.posted);
     },

@@ -29,11 +29,8 @@ import {
 } from '../../base/index.js';
 import { decodeMessage, encodeMessage, joinedMessage } from '../../rpc/index.js';
 
-/**
- * Plain data, in which empty objects are placeholders for all other values. Cloning preserves their identity.
- * A string is the result of {@link smallJson}.
- */
-export type Packed<Special> = string | readonly [data: unknown, specials?: ReadonlyMap<unknown, Special>];
+/** Plain data, in which empty objects are placeholders for all other values. Cloning preserves their identity. */
+export type Packed<Special> = readonly [data: unknown, specials?: ReadonlyMap<unknown, Special>];
 
 /**
  * @param describe returns what is sent for a value that is not plain data; `undefined` for one that is
@@ -78,9 +75,7 @@ export function pack<Special>(
   return specials === undefined ? [data] : [data, specials];
 }
 
-export function unpack<Special>(packed: Packed<Special>, restore: (special: Special) => unknown): unknown {
-  if (typeof packed === 'string') return JSON.parse(packed);
-  const [data, specials] = packed;
+export function unpack<Special>([data, specials]: Packed<Special>, restore: (special: Special) => unknown): unknown {
   const walk = (value: unknown): unknown => {
     if (typeof value !== 'object' || value === null) return value;
     if (types.isUint8Array(value)) return asBuffer(value);
@@ -89,22 +84,6 @@ export function unpack<Special>(packed: Packed<Special>, restore: (special: Spec
     return special === undefined ? mapItems(value, walk) : restore(special);
   };
   return walk(data);
-}
-
-/** Returns a small value as JSON, which is much faster to send, if JSON reproduces it exactly. */
-export function smallJson(root: unknown): string | undefined {
-  let leftChars = JSON_CHARS_MAX;
-  const fits = (value: unknown): boolean => {
-    leftChars -= ITEM_CHARS + (typeof value === 'string' ? value.length : 0);
-    if (leftChars < 0) return false;
-    if (typeof value === 'number') return Number.isFinite(value) && !Object.is(value, -0);
-    if (typeof value === 'string' || typeof value === 'boolean' || value === null) return true;
-    if (typeof value !== 'object' || 'toJSON' in value || hiddenData(value) !== undefined) return false;
-    // Unlike `every`, this visits the holes of an array.
-    if (Array.isArray(value)) return value.findIndex((item) => !fits(item)) === -1;
-    return !types.isProxy(value) && isPlainObject(value) && Object.values(value).every(fits);
-  };
-  return fits(root) ? JSON.stringify(root) : undefined;
 }
 
 /** Whether structured cloning reproduces the object, if it reproduces the items. */
@@ -138,7 +117,7 @@ function packView(view: ArrayBufferView, sharesMemory: boolean): ArrayBufferView
   return types.isUint8Array(view) ? new Uint8Array(view) : view.slice();
 }
 
-function asBuffer({ buffer, byteOffset, byteLength }: Uint8Array): Buffer {
+export function asBuffer({ buffer, byteOffset, byteLength }: Uint8Array): Buffer {
   return Buffer.from(buffer, byteOffset, byteLength);
 }
 
@@ -237,5 +216,3 @@ export function unpackError({
 /** A message is wrapped in an argument list or an iterator result. */
 const DEPTH_MAX = LIMITS.messageDepthMax + 4;
 const ERROR_CLASSES = [RpcError, FlotillaError, TypeError, RangeError, SyntaxError] as const;
-const JSON_CHARS_MAX = 2_048;
-const ITEM_CHARS = 32;

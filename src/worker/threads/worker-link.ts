@@ -3,7 +3,7 @@ import { readlinkSync, readSync, writeSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { basename } from 'node:path';
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
-import { encodeFrame, FrameReader, type FromRunner, type Link, SHARED, type ToRunner } from './messages.js';
+import { encodeFrame, FrameReader, type FromRunner, type Link, postTo, SHARED, type ToRunner } from './messages.js';
 import { type KillScope, killTree } from './process-tree.js';
 
 export interface ThreadData {
@@ -24,7 +24,7 @@ export function linkOfThread({ port, shared }: ThreadData, receive: (message: To
   port.on('message', receive);
   let seen = 0;
   return {
-    post: (message) => port.postMessage(message),
+    post: (message) => postTo(port, message),
     poll(waits) {
       if (waits) Atomics.wait(shared, SHARED.posted, seen);
       const posted = Atomics.load(shared, SHARED.posted);

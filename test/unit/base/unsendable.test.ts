@@ -8,7 +8,9 @@ import { fromBytes, toBytes } from '../../../src/jobs/protocol/messages.js';
 import { bytesOfValue } from '../../../src/metadata/client/entry.js';
 import { copyInput } from '../../../src/rpc/index.js';
 import { DIALECT } from '../../../src/rpc/wire/marks.js';
-import { isData, smallJson } from '../../../src/worker/threads/values.js';
+import { isSentAsFields } from '../../../src/worker/threads/references.js';
+import { encodeValue } from '../../../src/worker/threads/value-bytes.js';
+import { isData } from '../../../src/worker/threads/values.js';
 import { received, sent } from '../rpc/messages/packed/codec.js';
 
 const ENCODERS: Record<string, (message: object) => unknown> = {
@@ -118,7 +120,7 @@ describe('a value whose data is outside its enumerable fields', () => {
     for (const [source, kind] of Object.entries(REJECTED).filter(([, text]) => text.includes('field'))) {
       const item = inThisRealm(source) as object;
       expect(() => deepCopy({ item }), source).to.throw(new RegExp(`state.item is .*${kind}`));
-      expect([isData(item), smallJson(item)], source).to.deep.equal([false, undefined]);
+      expect([isData(item), encodeValue({ item }, isSentAsFields)], source).to.deep.equal([false, undefined]);
     }
   });
 

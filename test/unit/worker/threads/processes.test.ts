@@ -1,34 +1,17 @@
 import { expect } from 'chai';
 import { encodeFrame, FrameReader } from '../../../../src/worker/threads/messages.js';
 import { inheritedEnvironment, inheritedFlags } from '../../../../src/worker/threads/node-flags.js';
-import { smallJson } from '../../../../src/worker/threads/values.js';
 
 describe('a handler process', () => {
   it('receives its messages however the pipe splits them', () => {
-    const sent = [['ä', undefined, 0.5], [new Float32Array([1, 2])], [2n, new Map([[1, 'x'.repeat(300)]])]];
+    const withBytes = ['ä\n', undefined, 0.5, Buffer.from('\n[\n'), { traceparent: 'a' }];
+    const sent = [withBytes, ['ä', undefined, 0.5], [new Float32Array([1, 2])], [2n, new Map([[1, 'x'.repeat(300)]])]];
     const bytes = Buffer.concat(sent.map(encodeFrame));
     for (let size = 1; size <= bytes.length; size++) {
       const received: unknown[] = [];
       const reader = new FrameReader((message) => received.push(message));
       for (let at = 0; at < bytes.length; at += size) reader.push(bytes.subarray(at, at + size));
       expect(received).to.deep.equal(sent);
-    }
-  });
-
-  it('receives JSON only for values that JSON reproduces', () => {
-    expect(smallJson({ a: [1, 'b', null, true] })).to.equal('{"a":[1,"b",null,true]}');
-    for (const a of [
-      undefined,
-      -0,
-      Number.NaN,
-      1n,
-      new Date(),
-      new Map(),
-      Buffer.alloc(1),
-      new Array(1),
-      new Error('a'),
-    ]) {
-      expect(smallJson({ a })).to.equal(undefined);
     }
   });
 
