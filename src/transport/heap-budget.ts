@@ -15,9 +15,7 @@ export class HeapBudget {
   /** The estimates of all messages that running handlers have received from streams, and may have kept. */
   private readonly received = new Tally();
   private receivedBytes = 0;
-  /** The received messages that are still held: the unread ones, and the one that each handler has got last. */
-  currentBytes = 0;
-  /** How much of the received messages can be alive: what the survivors of garbage collections have grown by meanwhile. */
+  /** How much of that they can have kept: what the survivors of garbage collections have grown by meanwhile. */
   private keptBytes = 0;
   private survivedBytes = 0;
   /** The survivors that ended handlers have kept, and that V8 has not collected yet. */
@@ -33,7 +31,7 @@ export class HeapBudget {
   /** Counts messages that a call holds, or frees them if `bytes` is negative. Returns false if the heap cannot keep them. */
   hold(fingerprint: string, bytes: number): boolean {
     const exceedsReserve = bytes > 0 && this.heldBytes + bytes > this.reserveBytes;
-    if (exceedsReserve && this.heap.usedBytes() > this.limitFor(this.held.of(fingerprint))) return false;
+    if (exceedsReserve && this.heap.usedBytes() > this.limitFor(this.held.of(fingerprint), HELD_RESERVES)) return false;
     this.heldBytes += bytes;
     this.held.add(fingerprint, bytes);
     return true;
@@ -43,8 +41,7 @@ export class HeapBudget {
   receive(fingerprint: string, bytes: number): boolean {
     this.unmeasuredBytes += bytes;
     if (this.unmeasuredBytes >= MEASURED_BYTES) this.measure();
-    // Handlers that keep only their current message were admitted by `hold`, up to the same limit, and must be able to continue.
-    const exceedsReserve = this.keptBytes - this.currentBytes > this.reserveBytes;
+    const exceedsReserve = this.keptBytes > this.reserveBytes;
     if (exceedsReserve && this.estimateLiveBytes() > this.limitFor(this.received.of(fingerprint))) return false;
     this.receivedBytes += bytes;
     this.received.add(fingerprint, bytes);
@@ -77,8 +74,8 @@ export class HeapBudget {
     return Math.min(survivedBytes, Math.max(this.heap.collectedBytes(), 2 * survivedBytes - this.bytesMax));
   }
 
-  private limitFor(ownBytes: number): number {
-    return this.bytesMax - this.reserveBytes - Math.min(ownBytes, this.reserveBytes);
+  private limitFor(ownBytes: number, reservesMax = 1): number {
+    return this.bytesMax - this.reserveBytes - Math.min(ownBytes, reservesMax * this.reserveBytes);
   }
 }
 
@@ -100,5 +97,7 @@ const UNLIMITED: Heap = {
   collectedBytes: () => 0,
 };
 const RESERVE_SHARE = 1 / 8;
+/** New messages are rejected before running streams fail, or the streams that have just filled the heap could not continue. */
+const HELD_RESERVES = 1.5;
 /** V8's figures are read once for this much of received messages, which makes their cost negligible. */
 const MEASURED_BYTES = 2 ** 20;

@@ -2,13 +2,11 @@ import type { HeapBudget } from '../../transport/index.js';
 
 /** The heap that the decoded messages of one call take. Only whole units count, so small messages never ask the budget. */
 export class HeapClaim {
-  private readonly budget: Pick<HeapBudget, 'hold' | 'receive' | 'forget' | 'currentBytes'>;
+  private readonly budget: Pick<HeapBudget, 'hold' | 'receive' | 'forget'>;
   private readonly fingerprint: string;
   private readonly rejection: () => Error;
   private bytes = 0;
   private receivedBytes = 0;
-  /** This claim's part of the budget's `currentBytes`. */
-  private currentBytes = 0;
 
   constructor(budget: HeapClaim['budget'], fingerprint: string, rejection: () => Error) {
     this.budget = budget;
@@ -25,9 +23,6 @@ export class HeapClaim {
     const change = wholeUnits(heldBytes) - wholeUnits(this.bytes);
     if (change !== 0 && !this.budget.hold(this.fingerprint, change)) throw this.rejection();
     this.bytes = heldBytes;
-    const currentBytes = wholeUnits(Math.min(heldBytes, this.receivedBytes));
-    this.budget.currentBytes += currentBytes - this.currentBytes;
-    this.currentBytes = currentBytes;
   }
 
   /** Counts a message that its reader may keep after it has got the next one. @throws the rejection, if readers have filled the heap */

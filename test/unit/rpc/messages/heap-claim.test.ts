@@ -47,8 +47,10 @@ describe('a heap of 800 bytes', () => {
   for (const [name, heldBytes, usedBytes, peer, bytes, isAccepted] of [
     ['accepts messages up to its reserve, however full it is', 90, 800, 'holder', 10, true],
     ['rejects further ones', 90, 800, 'holder', 11, false],
-    ['accepts any amount while two reserves are free', 5_000, 600, 'holder', 10, true],
-    ['keeps the second reserve from a certificate that holds as much', 5_000, 601, 'holder', 10, false],
+    ['accepts any amount while two and a half reserves are free', 5_000, 550, 'holder', 10, true],
+    ['keeps half a reserve for the next messages of the streams that it has admitted', 5_000, 551, 'holder', 10, false],
+    ['gives that half to a certificate that holds only one reserve', 100, 600, 'holder', 10, true],
+    ['keeps the second reserve from a certificate that holds as much', 100, 601, 'holder', 10, false],
     ['gives the second reserve to another certificate', 5_000, 700, 'other', 10, true],
     ['gives the first reserve to nobody', 5_000, 701, 'other', 10, false],
     ['frees messages while it is full', 5_000, 800, 'holder', -10, true],
@@ -72,7 +74,6 @@ describe('a heap of 800 bytes', () => {
 describe('the messages that handlers have received, in a heap of 80 MiB', () => {
   const MiB = 2 ** 20;
   let survivedMiB: number;
-  let usedMiB: number;
   let collectedMiB: number | undefined;
   let measurements: number;
   let budget: HeapBudget;
@@ -93,7 +94,6 @@ describe('the messages that handlers have received, in a heap of 80 MiB', () => 
 
   beforeEach(() => {
     survivedMiB = 20;
-    usedMiB = 80;
     collectedMiB = undefined;
     measurements = 0;
     const survivedBytes = (): number => {
@@ -101,7 +101,7 @@ describe('the messages that handlers have received, in a heap of 80 MiB', () => 
       return survivedMiB * MiB;
     };
     const collectedBytes = (): number => (collectedMiB ?? survivedMiB) * MiB;
-    budget = new HeapBudget({ bytesMax: 80 * MiB, usedBytes: () => usedMiB * MiB, survivedBytes, collectedBytes });
+    budget = new HeapBudget({ bytesMax: 80 * MiB, usedBytes: () => 80 * MiB, survivedBytes, collectedBytes });
   });
 
   for (const [name, startMiB, keptMiB, accepted] of [
@@ -125,19 +125,6 @@ describe('the messages that handlers have received, in a heap of 80 MiB', () => 
     for (let stream = 0; stream < 9; stream += 1) receive(claim(), 5, 0);
     survivedMiB += 45;
     expect(receive(claim(), 1, 0)).to.equal(0);
-  });
-
-  it('do not include the current messages of loops, which continue in the heap that they have filled', () => {
-    usedMiB = 20;
-    const loops = Array.from({ length: 40 }, () => claim());
-    for (const loop of loops) {
-      receive(loop, 1, 1);
-      loop.change(MiB);
-    }
-    expect(survivedMiB).to.equal(60);
-    survivedMiB += 1;
-    expect(loops.map((loop) => receive(loop, 5, 0))).to.deep.equal(Array(40).fill(5));
-    expect(receive(claim(), 1_000, 1)).to.be.below(12);
   });
 
   it('leave a second reserve to another certificate', () => {
