@@ -1,6 +1,6 @@
 /** A value as the bytes of a message, which cross to another thread or process much faster than its structured clone. */
 import { types } from 'node:util';
-import { CapturedMessage, DIALECT, encodePacked, readPayload, UnreadPayload } from '../../rpc/index.js';
+import { CapturedMessage, DIALECT, encodePacked, isBytes, readPayload, UnreadPayload } from '../../rpc/index.js';
 import { asBuffer } from './values.js';
 
 /** `| flags of the payload u8 | isPlain u8 | payload |`, in an `ArrayBuffer` that the link may transfer. */
@@ -22,7 +22,9 @@ export function encodeValue(value: unknown, isCopied: (object: object) => boolea
 /** @throws RpcError `MESSAGE_UNDECODABLE`, only for the bytes of an `UnreadPayload` */
 export function decodeValue(received: ValueBytes): unknown {
   const bytes = asBuffer(received);
-  return readPayload(bytes.readUInt8(FLAGS_OFFSET), bytes, HEAD_BYTES, bytes.length, Number.POSITIVE_INFINITY);
+  const value = readPayload(bytes.readUInt8(FLAGS_OFFSET), bytes, HEAD_BYTES, bytes.length, Number.POSITIVE_INFINITY);
+  // As after a clone, a handler may view or transfer the whole `buffer`, so that must not be Node's shared pool.
+  return isBytes(value) && value.length < value.buffer.byteLength ? asBuffer(new Uint8Array(value)) : value;
 }
 
 /** Returns a value of a runner as a message that the worker sends on without decoding it. */

@@ -7,6 +7,7 @@ import { bidiStream, defineService, implement, serverStream, unary } from '../..
 export const Messages = defineService('messages', {
   echo: unary<unknown, unknown>(),
   describe: unary<unknown, string>(),
+  bufferBytes: unary<Buffer, number>(),
   output: unary<keyof typeof OUTPUTS, unknown>(),
   outputs: serverStream<keyof typeof OUTPUTS, unknown>(),
   text: unary<number, { text: string }>(),
@@ -49,6 +50,7 @@ export const OUTPUTS = {
 export const messages = implement(Messages, {
   echo: (input) => input,
   describe: (input) => inspect(input, { depth: null, maxArrayLength: 20, maxStringLength: 100 }),
+  bufferBytes: ({ buffer }) => buffer.byteLength,
   output: (name) => OUTPUTS[name](),
   async *outputs(name) {
     yield 'first';

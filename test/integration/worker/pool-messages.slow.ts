@@ -133,6 +133,18 @@ describe('the messages of a pool', () => {
   it('are the same with compression', () =>
     expectSameOutcomes({ compression: { algorithm: 'gzip', aboveBytes: 0, streamsAboveBytes: 0 } }));
 
+  it('give a small binary input its own ArrayBuffer', async () => {
+    for (const service of pooled) {
+      const world = await QuicWorld.create();
+      try {
+        world.serve(service);
+        expect(await serviceClient(Messages, world.channel()).bufferBytes(Buffer.alloc(8))).to.equal(8);
+      } finally {
+        await world.close();
+      }
+    }
+  });
+
   it('reach an interceptor as values', async () => {
     const seen: unknown[] = [];
     const record: ServerInterceptor = (next, { name }) => {
