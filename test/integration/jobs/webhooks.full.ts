@@ -1,4 +1,4 @@
-/** The recipes of `book/src/guide/job-recipes.md`. */
+/** The webhook recipes of `book/src/guide/jobs.md`. */
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
