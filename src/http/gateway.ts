@@ -24,6 +24,9 @@ import { readUpload } from './upload.js';
  * Returns a Fetch handler that serves `POST /SERVICE/METHOD` in the Connect protocol with JSON, and calls workers through
  * `client`. The handler resolves for every Request. It holds no resources: closing the client ends its calls.
  *
+ * Each request has its own async context. If a call ends before its whole request has arrived, the handler unlocks
+ * `request.body` but does not cancel it, so cancel the body of a `Request` that you have constructed after the response.
+ *
  * @throws FlotillaError `OPTION_INVALID`
  */
 export function createGateway(client: ClusterClient, options: GatewayOptions): FetchHandler {

@@ -19,6 +19,8 @@ interface Answer extends Omit<HttpResponse, 'body'> {
 /**
  * Adapts a Fetch handler to `node:http`, `node:http2`, Express and Fastify. Bodies are streamed with backpressure, and the
  * request's signal is aborted when the client disconnects. It must run before any middleware that reads the body.
+ *
+ * Pass a gateway itself if you can. A function that wraps it needs a `Request` and a `Response` for each call, which costs CPU time.
  */
 export function toNodeListener(
   handler: FetchHandler,

@@ -35,11 +35,17 @@ export interface GatewayOptions {
   readonly origins?: readonly string[] | undefined;
   /** The HTTP headers that handlers receive. Default: none. */
   readonly requestHeaders?: readonly string[] | undefined;
-  /** The headers of `context.setHeader` that HTTP clients receive. Default: none. */
+  /**
+   * The headers of `context.setHeader` that HTTP clients receive. `set-cookie` may be set several times, but fails a server
+   * stream with `OUTPUT_INVALID`. A stream's headers are trailers, or the `metadata` of the event `end`. Default: none.
+   */
   readonly responseHeaders?: readonly string[] | undefined;
   /** Maximum size of one JSON message of a request. Parsing it blocks the event loop. Default 1 MiB. */
   readonly messageBytesMax?: Size | undefined;
-  /** Maximum size of the body that feeds a client stream, or of a file that the browser client sends. Default 64 MiB. */
+  /**
+   * Maximum size of the body that feeds a client stream, or of a file that the browser client sends. Its other inputs, such as
+   * the result of `pipeThrough`, count with their base64, and are not split at `messageBytesMax`. Default 64 MiB.
+   */
   readonly uploadBytesMax?: Size | undefined;
   /** The longest silence on a stream of events or of the browser client. Keep it below the proxy's timeout. Default 15 s. */
   readonly keepAliveMs?: Duration | undefined;

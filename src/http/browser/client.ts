@@ -34,7 +34,8 @@ export interface BrowserClient {
 
 /**
  * Returns a client that calls through a gateway. Calls fail with a `GatewayError`, and only streams with `resume` are retried.
- * The messages of a client stream are collected and sent together, because few browsers can stream a request.
+ * The messages of a client stream are collected and sent together, because few browsers can stream a request. The
+ * call closes its input when it ends, and rejects a stream or generator that an earlier call has read.
  */
 export function createClient(options: BrowserClientOptions = {}): BrowserClient {
   return { service: (service) => serviceClient(service, options) };
