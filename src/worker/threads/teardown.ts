@@ -10,7 +10,10 @@ import { FlotillaError } from '../../base/index.js';
  * ```
  *
  * Teardowns run one at a time, the last registered first, and share the pool's `graceMs`. Their errors are logged. They do
- * not run in a thread or process that crashes or is stopped during a call, nor outside a pool.
+ * not run in a thread or process that crashes or is stopped during a call, nor outside a pool. The runner then writes
+ * its buffered output, runs its `exit` listeners for up to 3 s, and exits; open timers and sockets do not delay that.
+ *
+ * A drain cancels a stream that is not a job. Its runner's teardowns run if the handler ends within 1 s and within `graceMs`.
  *
  * @returns a function that removes the teardown
  * @throws FlotillaError `OPTION_INVALID`
