@@ -80,6 +80,7 @@ function cutsOf(report: LoadReport, parts: ReportParts, limits: readonly Thresho
   const { plan, methods, period } = parts;
   if (period.interrupted.aborted) return [`The test was interrupted after ${seconds(report.durationMs)}.`];
   const cuts: string[] = [];
+  // A feed has stalled if it has been silent for half of the test, or only briefly if it may have lost its worker.
   const hasLostWorker = report.workerEvents.some(({ event }) => event === 'left' || event === 'stopped responding');
   const silenceMsMax = hasLostWorker ? HICCUP_MS : period.hangMs;
   const gapLimits = limits.filter(({ metric }) => 'of' in metric && metric.of === 'gap' && metric.percentile === 100);
