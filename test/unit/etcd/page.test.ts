@@ -22,7 +22,7 @@ describe('etcd: the calls of the official definitions', () => {
   });
 
   it('are all on the page about etcd clients, and have a JSON form', () => {
-    const page = readProjectFile('book/src/reference/etcd.md');
+    const page = readProjectFile('book/src/guide/etcd.md');
     const missing = paths.filter((path) => !page.includes(`\`${path.split('/').at(-1)}\``));
     expect(missing).to.deep.equal([]);
     expect(Object.keys(methods).filter((path) => !Object.values(JSON_PATHS).includes(path))).to.deep.equal([]);
