@@ -16,6 +16,8 @@ export interface GossipSecrets {
  * The calls between members over control lanes. Clients may not make them. Except in `secrets`, messages are bytes that
  * begin with the `clusterTag`. No method is marked as idempotent, so none is sent as 0-RTT data, which an attacker
  * could replay.
+ *
+ * The formats are in `core/codec`. `core/sealing/datagram-sealer.ts` has that of the datagrams on the QUIC port.
  */
 export const GossipService = defineService('flotilla.gossip', {
   /** The first call of a push-pull exchange, from `encodeExchangeRequest` to `encodeExchangeReply`. */

@@ -5,8 +5,28 @@
  *   u8 type · u8 flags · u16 group · f64 from · f64 to · f64 term · body
  * ```
  *
- * {@link writeMessage} has the body of each type. Entries have the same bytes as in the log file
- * (`raft/log-entry.ts`). `decode-messages.ts` decodes the messages.
+ * The types, with their bodies and flags. A position is `f64 index · f64 term`.
+ *
+ * ```
+ *    1 preVoteRequest    position of the last entry
+ *    2 preVoteReply      flag: granted
+ *    3 voteRequest       position of the last entry; flag: transfer
+ *    4 voteReply         flag: granted
+ *    5 appendRequest     previous position · f64 commit · u32 length · entries; flag: has references (data-ahead)
+ *    6 appendAccept      f64 match
+ *    7 appendReject      f64 rejected · position (hint)
+ *    8 heartbeat         f64 commit · f64 round
+ *    9 heartbeatReply    f64 round; flags: 1 is behind, 2 only reserved disk space is left, 4 the disk is full
+ *   10 installSnapshot   position · u16 length · configuration; only in a snapshot transfer
+ *   11 timeoutNow
+ *   12 readIndexRequest  f64 id; flag: lease
+ *   13 readIndexReply    f64 id · f64 index; flag: confirmed
+ *   14 newerTerm
+ *   15 quietRequest      f64 commit · f64 round · f64 epoch; only to a director that sends `alive` frames
+ *   16 quietReply        f64 round; flag: agreed
+ * ```
+ *
+ * Entries have the same bytes as in the log file (`raft/log-entry.ts`). `decode-messages.ts` decodes the messages.
  */
 
 import type { LogPosition } from '../core/log/log.js';

@@ -13,7 +13,8 @@
  *   8 handover   u16 group · f64 term · UTF-8 text: why the sender transfers its leadership of this term
  * ```
  *
- * The first frame of each direction is a hello.
+ * Numbers are little-endian, and unknown kinds are ignored. The first frame of each direction is a hello, and one with another cluster id
+ * fails with `CLUSTER_MISMATCH`. Both directors use the link that the one with the smaller id has opened.
  */
 import { formatAddress, parseAddress, type SocketAddress } from '../../base/index.js';
 import type { HandoverNote } from '../group/network.js';

@@ -1,10 +1,37 @@
 /**
- * The packed format (book: wire protocol, "Packed messages") is an extension of MessagePack:
+ * The packed format is an extension of MessagePack, and valid only as the whole payload of a REQUEST, REPLY or MESSAGE frame:
  * `| c9 | length u32 | 70 | size u32 | offset of the text u32 | value | text |`.
  *
  * JavaScript is slow per character, and a native call per string is no faster. So the characters of all short strings
  * form one text, which is converted in one call, and an object may refer to the keys of an earlier one. Nothing outlasts
  * a message on either side.
+ *
+ * The *text* is the UTF-8 of all keys and strings that are written as `a0` to `bf` or `d9`, in the order in which they occur. Its offset
+ * counts from `c9`. The value is MessagePack with these changes:
+ *
+ * - `a0` to `bf`, or `d9 · u8`: a string of the next 0 to 31, or 0 to 255, UTF-16 code units of the text. A longer string or key is an
+ *   ordinary str 32 (`db`).
+ * - `de · u16 count · keys · values`: a map whose keys are strings other than `__proto__`. Before the values are read, the keys of the
+ *   n-th such map, counted from 0, are put into slot n mod 32. All slots are empty at the start of a message.
+ * - `c1 · u8 slot · values`: a map with the keys that are in that slot before its values are read.
+ * - Invalid are fixmap, map 32, str 16, ext 16, ext 32, float 32, uint 64, unmarked int 64, and all marks except those of `Set`, `Map`
+ *   and `bigint`. Every `bigint` is therefore a marked int 64, also beyond ±2^53.
+ *
+ * The weights and limits of ordinary messages apply, but empty arrays and maps count as nesting too. The *size* is the length of the whole
+ * message, plus `1 + number of keys + UTF-8 bytes of the keys` for each `c1` map; any other size is rejected. It counts against
+ * `messageBytesMax`, credit and memory limits, and a compressed payload declares it.
+ *
+ * This is `[{ id: 1, to: 'Zoë' }, { id: 2, to: 'Al' }]`:
+ *
+ * ```
+ *   c9 00 00 00 1e 70               extension with 30 bytes of data
+ *   00 00 00 2b                     size: 36 + 1 + 2 + 4
+ *   00 00 00 1a                     offset of the text
+ *   92                              array of 2
+ *   de 00 02 a2 a2 01 a3            keys "id" and "to", then 1 and "Zoë"
+ *   c1 00 02 a2                     keys of slot 0, then 2 and "Al"
+ *   69 64 74 6f 5a 6f c3 ab 41 6c   "idtoZoëAl"
+ * ```
  */
 
 export const EXTENSION_TYPE = 0x70;

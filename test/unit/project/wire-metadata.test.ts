@@ -6,7 +6,7 @@ import { readProjectFile } from './project-root.js';
 
 const page = readProjectFile('book/src/reference/wire-protocol.md');
 
-describe('the wire protocol page about directors', () => {
+describe('the wire protocol page about the key-value store', () => {
   it('has a metadata request that sets a key', () => {
     const listing = /<!-- metadata-request -->\n```text\n([^`]*)```/.exec(page)?.[1] ?? '';
     const bytes = Buffer.from(listing.replace(/#.*$/gm, '').replace(/\s/g, ''), 'hex');
@@ -31,10 +31,14 @@ describe('the wire protocol page about directors', () => {
     ].map((match) => match[1]);
     expect(named).to.deep.equal(COMMAND_CODES);
   });
+});
+
+describe('the comment that specifies the Raft messages', () => {
+  const [comment] = readProjectFile('src/raft/network/encode-messages.ts').split('*/');
 
   for (const [name, number] of Object.entries(TYPE)) {
     it(`has the Raft message ${name} with its number`, () => {
-      expect(page).to.match(new RegExp(`\\b${number} ${name}\\b`));
+      expect(comment).to.match(new RegExp(`\\b${number} ${name}\\b`));
     });
   }
 });

@@ -11,19 +11,33 @@ import { SlotService } from '../../../src/rpc/slot-service.js';
 import { readProjectFile } from './project-root.js';
 
 const page = readProjectFile('book/src/reference/wire-protocol.md');
-const services = [
-  ...[RegistryService, ClusterService, NodeService, SlotService, MetadataService],
-  ...[DirectorService, AccessService, RaftService, GossipService],
-];
+const DOCUMENTED = [ClusterService, NodeService, SlotService, MetadataService];
+/** The page leaves these services to their definitions, except for the methods that a client needs. */
+const REFERENCED = [
+  [RegistryService, ['watch', 'ready', 'report']],
+  [AccessService, ['watch']],
+  [DirectorService, []],
+  [RaftService, []],
+  [GossipService, []],
+] as const;
 
 describe('the wire protocol page about services', () => {
-  for (const { name, methods } of services) {
-    it(`has a row for every method of ${name}`, () => {
-      // The page gives the full name, or only that of the method where a table is about one service.
-      const section = page.slice(page.indexOf(`\`${name}`));
-      const isNamed = (method: string): boolean =>
-        section.includes(`\`${name}.${method}\``) || section.includes(`\n| \`${method}\` |`);
-      expect(Object.keys(methods).filter((method) => !isNamed(method))).to.deep.equal([]);
+  const unnamed = (service: string, methods: readonly string[]): string[] =>
+    methods.filter((method) => !page.includes(`\`${service}.${method}\``));
+
+  for (const { name, methods } of DOCUMENTED) {
+    it(`names every method of ${name}`, () => {
+      expect(unnamed(name, Object.keys(methods))).to.deep.equal([]);
+    });
+  }
+
+  for (const [{ name, methods }, forClients] of REFERENCED) {
+    it(`names the file that defines ${name}, and its methods for clients`, () => {
+      const row = page.split('\n').find((line) => line.startsWith(`| \`${name}\` |`)) ?? '';
+      const [, file = ''] = /`(src\/\S+)`/.exec(row) ?? [];
+      expect(readProjectFile(file)).to.include(`defineService('${name}'`);
+      expect(Object.keys(methods)).to.include.members([...forClients]);
+      expect(unnamed(name, forClients)).to.deep.equal([]);
     });
   }
 });

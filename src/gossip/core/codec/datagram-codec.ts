@@ -4,7 +4,18 @@
  * ```
  *   | version u8 = 1 | sender: length u8, ASCII | message | message | ...
  *   message: | type u8 | length of the rest, varint | fields |
+ *
+ *   1 ping         seq, target id, optionally a u32 checksum
+ *   2 ack          seq, then 1 if the ping had a checksum that equals the receiver's
+ *   3 pingRequest  seq, 1 to request a nack, target id, address
+ *   4 nack         seq
+ *   5 alive        id, incarnation, address, tags
+ *   6 suspect      id, incarnation, id of the accuser
+ *   7 dead         id, incarnation, id of the accuser
+ *   8 left         id, incarnation
  * ```
+ *
+ * `seq` and incarnations are varints. `fields.ts` encodes ids, addresses and tags.
  *
  * The reader skips messages of unknown types, and bytes after the known fields of a message, so that newer versions can
  * add both. Any other violation of the format makes the whole datagram invalid.

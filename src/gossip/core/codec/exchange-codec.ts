@@ -5,7 +5,7 @@
  *   request: | version u8 | alive | buckets u16 | digest u32 each |
  *   reply:   | version u8 | sender | buckets u16 | bucket u16 each | entries u32 | entry each |
  *   push:    | version u8 | sender | entries u32 | entry each |
- *   entry:   | state u8 | alive |
+ *   entry:   | state u8: 0 alive, 1 suspect, 2 dead, 3 left | alive |
  * ```
  */
 import { ByteReader, ByteWriter, MalformedBytes } from '../../../base/index.js';

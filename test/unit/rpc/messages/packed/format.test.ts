@@ -18,9 +18,9 @@ import { assertIdentical, envelope, packed, received, sent } from './codec.js';
 const ROWS = Array.from({ length: 1_000 }, (_, at) => ({ 'a rather long key': at % 100 }));
 
 describe('the packed format', () => {
-  it('has the bytes of the example in the book', () => {
-    const page = readFileSync('book/src/reference/wire-protocol.md', 'utf8');
-    const example = /<!-- packed -->(.*)<!-- \/packed -->/s.exec(page)?.[1] ?? '';
+  it('has the bytes of the example in its specification', () => {
+    const source = readFileSync('src/rpc/wire/packed-format.ts', 'utf8');
+    const example = /```(.*?)```/s.exec(source)?.[1]?.replace(/^ \* +/gm, '') ?? '';
     const hex = example
       .match(/^([0-9a-f]{2} )+/gm)
       ?.join('')
