@@ -1,5 +1,5 @@
 import { includeCode } from './include-code.mjs';
-import { closeCodesTable, errorsPage, fillIn, layersGraph, limitsPage, modulesTable, optionsPage } from './pages.mjs';
+import { closeCodesTable, errorsPage, fillIn, importsTable, limitsPage, modulesTable, optionsPage } from './pages.mjs';
 import { retryTable } from './retry-table.mjs';
 
 /** Maps the path of each fully or partly generated file to its expected text. */
@@ -19,7 +19,7 @@ export function generatedFiles({ base, config, units, retryRules, read }) {
       'close-codes',
       closeCodesTable(base.CLOSE_CODES, read('src/base/errors/close-codes.ts')),
     ),
-    'book/src/internals/layers.md': fillIn(read('book/src/internals/layers.md'), 'layers-graph', layersGraph(units)),
+    'book/src/internals/layers.md': fillIn(read('book/src/internals/layers.md'), 'imports-table', importsTable(units)),
     'CONTRIBUTING.md': fillIn(read('CONTRIBUTING.md'), 'modules-table', modulesTable(units)),
   };
 }

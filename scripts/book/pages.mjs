@@ -269,14 +269,11 @@ export function modulesTable(units) {
   );
 }
 
-/** The import rules as a mermaid graph of modules: an arrow points at what may be imported; implied arrows are left out. */
-export function layersGraph(units) {
+/** The import rules as a table of modules. An import that follows from the others is left out. */
+export function importsTable(units) {
   const modules = modulesOf(units);
-  const edges = modules.flatMap((each) =>
-    directImports(each, modules).map((target) => `  ${nodeOf(each.name)} --> ${nodeOf(target)}`),
-  );
-  const api = '  index["index.ts: the public API"] --> local-cluster';
-  return ['```mermaid', 'graph TD', ...edges, api, '```'].join('\n');
+  const rows = modules.map((each) => `| ${each.name} | ${directImports(each, modules).join(', ') || 'nothing'} |`);
+  return ['| Module | May import |', '| --- | --- |', ...rows].join('\n');
 }
 
 /** The modules, each with what any of its parts may import. */
@@ -300,10 +297,6 @@ function directImports(unit, units) {
   const reach = (name) => units.find((other) => other.name === name)?.imports ?? [];
   const imports = unit.imports.filter((name) => name !== unit.name);
   return imports.filter((name) => !imports.some((other) => other !== name && reach(other).includes(name)));
-}
-
-function nodeOf(name) {
-  return name.replace(/\.ts$/, '');
 }
 
 function groupOf({ key }) {
