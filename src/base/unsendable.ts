@@ -1,4 +1,4 @@
-/** The objects whose data no encoder can carry (book: services reference, "Message types"). It also runs in browsers. */
+/** The objects whose data no encoder can carry (book: services, "Message types"). It also runs in browsers. */
 import { declaresPrivateField } from './private-fields.js';
 import { isError, typeOf } from './realms.js';
 

@@ -8,6 +8,9 @@ export interface ClientRequest<Options extends CallOptions = CallOptions> {
   /**
    * The message. For `clientStream` and `bidiStream`, the iterable of messages, or `{ request, messages }` if the method has a
    * request. Plain data is a copy that was made at the call; class instances in it are the caller's.
+   *
+   * A stream or an iterator arrives as an async iterable, which may be passed on or read once. It may be passed to `next` again
+   * until a handler has begun to read it. A new wrapper around it is a new input, so do not wrap it inside a retry loop.
    */
   readonly input: unknown;
   readonly options: Options;
@@ -22,6 +25,10 @@ export type ClientInvoke<Options extends CallOptions = CallOptions> = (
  * Wraps every call of a client: `(next) => (request) => next({ ...request, options: { ...request.options, headers }
  * })`. The first in the list is the outermost. An interceptor sees each call once, however often it is retried. It may be
  * asynchronous for all kinds of methods: `(next) => async (request) => next(await signed(request))`.
+ *
+ * If the call's `signal` is aborted while the interceptor waits for `next`, and it has passed the signal on, it gets the error and
+ * decides the outcome. At any other time, the caller gets `CANCELLED_BY_CALLER` immediately, with `maybeExecuted: true`. Closing the
+ * client ends a call that waits in an interceptor with `CLOSED`.
  */
 export type ClientInterceptor<Options extends CallOptions = CallOptions> = (
   next: ClientInvoke<Options>,
@@ -31,6 +38,9 @@ export type ClientInterceptor<Options extends CallOptions = CallOptions> = (
  * Wraps the handlers of application services at a server: `(next, method) => (input, context) => next(input, context)`.
  * `next` returns what the handler returned. It may be asynchronous for all kinds of methods. Interceptors are applied
  * to each method once, when the server starts, so a server without interceptors has no cost per call.
+ *
+ * An interceptor may store a value in an `AsyncLocalStorage` with `run` or `enterWith`. Under `--no-async-context-frame`, call
+ * `enterWith(undefined)` once at startup, or the value can leak into calls that are already running.
  */
 export interface ServerInterceptor {
   (next: UntypedHandler, method: MethodRef): UntypedHandler;

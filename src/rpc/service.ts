@@ -178,6 +178,8 @@ export function clientStream<In, Out, RawIn = unknown, RawOut = unknown>(
      * Makes a `ClusterClient` read the whole input before it picks a worker, so that a slow sender occupies no slot and no runner
      * of a pool. An input of more bytes than this, at most 64 MiB, fails with `MESSAGE_TOO_LARGE`. Default: messages are sent
      * as they are produced.
+     *
+     * If the caller's definition lacks the option, that of the workers applies. A direct `RpcChannel` does not buffer.
      */
     readonly bufferBytesMax?: number;
   } = {},
@@ -310,7 +312,11 @@ export type OutputOf<D> = D extends MethodDefinition<MethodKind, infer _In, infe
 /** Metadata of a call: small strings, with keys in lower case. */
 export type Headers = Readonly<Record<string, string>>;
 
-/** What a handler knows about its call. A copy, such as `{ ...context, headers }`, is a complete context too. */
+/**
+ * What a handler knows about its call. A copy, such as `{ ...context, headers }` or `Object.create(context)`, is a complete context
+ * too. Its `client` follows the changes of a copy that has passed through an interceptor's `next`. For any other copy, give the call
+ * the option `{ context: copy }`. In a pool, that option takes only the copy's `signal` and propagated headers.
+ */
 export interface CallContext {
   /** `service.method`. */
   readonly method: string;

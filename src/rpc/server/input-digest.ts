@@ -73,6 +73,7 @@ export function sortKeys(value: unknown): unknown {
 }
 
 const INPUT_BYTES_MAX = 64 * 1024;
+/** Copying stops if this many first calls make no nested call. It resumes with the first that does, whose own message is withheld. */
 const TRIAL_CALLS = 1_000;
 /** Each field could be a guess at an internal value. */
 const FIELDS_MAX = 16;

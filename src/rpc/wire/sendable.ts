@@ -1,6 +1,8 @@
 /**
- * The message model (book: services reference, "Message types"). msgpackr writes plain data unchanged. Any other message
+ * The message model (book: services, "Message types"). msgpackr writes plain data unchanged. Any other message
  * is first translated by {@link Translation}, which rejects what cannot be sent, with its path.
+ *
+ * A `Date` or typed array arrives without added fields, and its `toJSON()` is ignored, as is that of an array or `Set` without fields.
  */
 
 import {
