@@ -11,7 +11,9 @@ import type { MethodDefinition } from './service.js';
  * const upload = withRequest(clientStream<Uint8Array, Photo>(), z.object({ album: z.string() }));
  * ```
  *
- * On the wire, the request is the first message of the stream.
+ * On the wire, the request is the first message of the stream, which is also how `flotilla call` sends it. If the caller's definition
+ * and the worker's disagree about whether there is one, the call fails with `INPUT_INVALID`. So give a deployed method a new name
+ * when you add a request, and do not list the old one in `earlierNames`.
  *
  * @param schema any Standard Schema, or {@link unchecked}
  * @throws FlotillaError `SERVICE_INVALID` for another kind of method, or without a schema

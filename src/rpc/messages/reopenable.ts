@@ -13,6 +13,9 @@ import { isNodeStream } from './source-kinds.js';
  * await archive.digest(reopenable(() => createReadStream('video.mp4')));
  * ```
  *
+ * A retry fails with `INPUT_INVALID` if `open` returns or pipes the same stream again, or yields less data than an earlier attempt has
+ * read. The contents are not compared. An input that an interceptor wraps is no longer reopenable.
+ *
  * @param open returns all the messages each time. It runs when the call needs them, and the call closes each result.
  * @throws RpcError `INPUT_INVALID` if `open` is not a function
  */

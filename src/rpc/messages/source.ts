@@ -187,6 +187,10 @@ function claimOnce(source: object): void {
 
 type Read = Promise<IteratorResult<unknown>>;
 
+/**
+ * How far a wrapper is read ahead. Reading also stops at a message that cannot be copied, such as a class instance. A wrapper with a
+ * larger header is paused there, and misses what its source drops meanwhile.
+ */
 const EARLY_MESSAGES_MAX = 32;
 const EARLY_BYTES_MAX = 32 * 1024;
 
