@@ -1,4 +1,4 @@
-/** Calls every worker of a service, and then one of them by its id. */
+/** Lists the workers of a service, calls all of them, and then one by its id. */
 import { Cluster, defineService, implement, unary } from 'flotilla-rpc';
 
 const Cache = defineService('cache', {
@@ -10,8 +10,14 @@ await using cluster = await Cluster.local({ workers: 0, services: [] });
 const client = await cluster.client();
 for (const entries of [new Map([['rope', '15 m']]), new Map([['anchor', '8 kg']])]) {
   const cache = implement(Cache, { has: (key) => entries.has(key), get: (key) => entries.get(key) });
-  await cluster.addWorker({ services: [cache] });
+  await cluster.addWorker({ services: [cache], tags: { zone: 'a' } });
 }
+
+// ANCHOR: list
+for (const { id, state, tags } of client.workers('zone in (a,b)')) {
+  console.log(`${id} is ${state} in zone ${tags.zone}`);
+}
+// ANCHOR_END: list
 
 // ANCHOR: all
 for (const result of await client.all(Cache).has('anchor', { timeoutMs: 5_000 })) {

@@ -17,10 +17,10 @@ describe('the typed-service example', () => {
     expect(program.output).to.equal('total: 10\n');
   });
 
-  it('shows calls of all workers and of one', async () => {
+  it('shows the list of workers, and calls of all workers and of one', async () => {
     const program = new Program('examples/typed-service/all-workers', []);
     expect(await program.ended, program.output).to.deep.equal({ code: 0, signal: null });
-    expect(program.output).to.equal('w1: false\nw2: true\n8 kg\n');
+    expect(program.output).to.equal('w1 is active in zone a\nw2 is active in zone a\nw1: false\nw2: true\n8 kg\n');
   });
 
   it('shows a declared error', async () => {
