@@ -1,17 +1,18 @@
 /**
- * Follows `book/src/guide/job-deployment.md` with its changes for a single machine. Each node still gets a separate folder,
- * with only the certificates that the page lists.
+ * Follows `book/src/guide/deploying.md` with its changes for a single machine. Each node still gets a separate folder,
+ * with only the files that the page lists.
  */
-import { cpSync, mkdirSync, symlinkSync } from 'node:fs';
+import { execSync } from 'node:child_process';
+import { cpSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
 import { readProjectFile } from '../../unit/project/project-root.js';
 import { Sandbox, type Started, UNDER_TEST } from '../cli/flotilla.js';
 
-const page = readProjectFile('book/src/guide/job-deployment.md');
+const page = readProjectFile('book/src/guide/deploying.md');
 
-describe('the guide to deploying jobs', () => {
+describe('the guide to deploying', () => {
   const machines: Sandbox[] = [];
   const nodes: Started[] = [];
   const env: Record<string, string> = {};
@@ -28,8 +29,8 @@ describe('the guide to deploying jobs', () => {
 
   function addMachineOf(id: string, issuer: Sandbox): Sandbox {
     const machine = addMachine();
-    for (const name of ['ca.crt', `${id}.crt`, `${id}.key`]) {
-      cpSync(join(issuer.dir, 'certs', name), join(machine.dir, 'certs', name));
+    for (const path of ['token.txt', 'certs/ca.crt', `certs/${id}.crt`, `certs/${id}.key`]) {
+      cpSync(join(issuer.dir, path), join(machine.dir, path));
     }
     return machine;
   }
@@ -39,6 +40,7 @@ describe('the guide to deploying jobs', () => {
     const [, line = ''] = new RegExp(`^npx flotilla (.*${words}.*)$`, 'm').exec(page) ?? expect.fail(`no ${words}`);
     return line
       .replace(/ --bulk-port \d+/, '')
+      .replace('--http 0.0.0.0:9100', '--http 127.0.0.1:0')
       .replace(/\$(\w+)/g, (_, name: string) => env[name] ?? expect.fail(`${name} is not set`))
       .split(' ');
   }
@@ -61,12 +63,13 @@ describe('the guide to deploying jobs', () => {
     await Promise.all(machines.map((machine) => machine.clean()));
   });
 
-  it('leads to a job that runs after a director has stopped', async () => {
+  it('leads to a job that runs after a director has stopped, and to its metrics', async () => {
     const [D1, D2, D3, W1] = (await freePorts('127.0.0.1', 4)).map((port) => `127.0.0.1:${port}`);
     Object.assign(env, { D1, D2, D3, W1, PEERS: `d1=${D1},d2=${D2},d3=${D3}`, FLOTILLA_CONNECT: `${D1},${D2},${D3}` });
     const own = addMachine();
     // Like a reader's certificates, these do not name the addresses of the nodes.
     await output(own, [...command('certs init'), '--hosts', 'other.invalid']);
+    execSync(/^openssl .*$/m.exec(page)?.[0] ?? expect.fail('no token'), { cwd: own.dir });
     const [first] = await Promise.all([start('d1', own), start('d2', own), start('d3', own)]);
 
     const application = addMachineOf('client', own);
@@ -75,7 +78,13 @@ describe('the guide to deploying jobs', () => {
     expect(await output(own, command('jobs list'))).to.match(/order-17 +waiting/);
 
     await first.signal('SIGTERM');
-    await start('w1', own);
+    const worker = await start('w1', own);
     expect(await output(application, ['--wait'])).to.equal('invoice-17.pdf\n');
+
+    expect(await output(own, command('status'))).to.match(/^DEGRADED: director d1 /m);
+    const [, http] = await worker.sees(/ http=(\S+)/);
+    const authorization = `Bearer ${readFileSync(join(own.dir, 'token.txt'), 'utf8').trim()}`;
+    const metrics = await fetch(`http://${http}/metrics`, { headers: { authorization } });
+    expect(await metrics.text()).to.include('method="invoices.render"');
   });
 });
