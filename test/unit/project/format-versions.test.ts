@@ -15,8 +15,8 @@ function constant(file: string, name: string): string | undefined {
 
 describe('the storage page', () => {
   it('lists the format versions of the code', () => {
-    const page = readProjectFile('book/src/reference/storage.md');
-    const [, section = ''] = /^## Format versions$(.*?)^## /ms.exec(page) ?? [];
+    const page = readProjectFile('book/src/guide/storage.md');
+    const [, section = ''] = /^## Format versions$(.*)/ms.exec(page) ?? [];
     const rows = [...section.matchAll(/^\| (.+?) \| (\d+(?: to \d+)?) \| \d+\.\d+\.\d+ \|/gm)];
     expect(rows.map(([, format, version]) => [format, version])).to.have.deep.members([
       ['log segment', String(SEGMENT_VERSION)],

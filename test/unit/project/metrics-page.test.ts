@@ -59,7 +59,7 @@ describe('the book', () => {
       ...countersOf(STATUS.counters, 'raft_network_'),
     ];
     const metrics = new Set(all.map(({ name }) => `flotilla_${name}`));
-    const chapters = ['guide/storage.md', 'reference/storage.md', 'guide/failures.md', 'concepts/consistency.md'];
+    const chapters = ['guide/storage.md', 'guide/failures.md', 'concepts/consistency.md'];
     const [, raft = ''] = /^## Raft metrics$(.*)/ms.exec(readProjectFile('book/src/reference/metrics.md')) ?? [];
     const pages = [raft, ...chapters.map((path) => readProjectFile(`book/src/${path}`))];
     const named = pages.flatMap((page) => [...page.matchAll(/`(flotilla_[a-z_]+)`/g)].map((match) => match[1] ?? ''));
