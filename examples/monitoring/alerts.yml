@@ -1,4 +1,4 @@
-# Alerts for a Flotilla cluster. The book's "Runbook" page explains how to respond to each.
+# Alerts for a Flotilla cluster. The book's "Troubleshooting" page explains how to respond to each.
 # Test them with `promtool test rules alerts.test.yml`.
 groups:
   - name: flotilla

@@ -24,11 +24,10 @@ const PAGES = [
   'examples/monitoring/dashboard.json',
   'book/src/guide/backup.md',
   'book/src/guide/monitoring.md',
-  'book/src/guide/runbook.md',
+  'book/src/guide/networking.md',
   'book/src/guide/storage.md',
-  'book/src/guide/transports.md',
+  'book/src/guide/troubleshooting.md',
   'book/src/guide/tuning.md',
-  'book/src/reference/storage.md',
   'book/src/reference/metrics.md',
 ];
 

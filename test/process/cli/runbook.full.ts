@@ -15,7 +15,7 @@ interface Step {
 
 /** The commands below each heading. */
 function readRunbook(): ReadonlyMap<string, readonly Step[]> {
-  const [, ...sections] = readProjectFile('book/src/guide/runbook.md').split(/^## /m);
+  const [, ...sections] = readProjectFile('book/src/guide/troubleshooting.md').split(/^### /m);
   return new Map(
     sections.map((section) => {
       const [heading = ''] = section.split('\n');

@@ -86,7 +86,7 @@ describe('the examples of deployments', () => {
     const alerts = [...readProjectFile('examples/monitoring/alerts.yml').matchAll(/- alert: (\w+)/g)].map(
       ([, name]) => name,
     );
-    const headings = [...readProjectFile('book/src/guide/runbook.md').matchAll(/^## (.+)$/gm)].map(
+    const headings = [...readProjectFile('book/src/guide/troubleshooting.md').matchAll(/^### (.+)$/gm)].map(
       ([, names]) => names,
     );
     expect(headings.join(', ').split(', ').sort()).to.deep.equal(alerts.sort());
