@@ -107,11 +107,11 @@ ${sections.reverse().join('\n\n')}
 
 | Feature | Limit |
 |---|---|
-| [Messages](services.md#message-types) | Within \`messageElementsMax\`, a date or \`Map\` entry counts as 4 values, a set entry as 2, and a numeric key adds up to 2. A byte array counts as 10, as does each key of an object with more than 1,024 keys. |
+| [Messages](../guide/services.md#message-types) | Within \`messageElementsMax\`, a date or \`Map\` entry counts as 4 values, a set entry as 2, and a numeric key adds up to 2. A byte array counts as 10, as does each key of an object with more than 1,024 keys. |
 | [Worker pools](../guide/worker-pools.md) | 1,024 runners per pool. Queue metrics cover 256 methods. |
 | [Retries](retries.md) | \`RpcError.attempts\` lists 10 attempts. |
 | [Draining](../guide/deploying.md#draining-a-worker) | If the directors do not confirm within 3 s that a draining node has released its locks, the node lets them expire. |
-| Duration of a call or stream | It fails with \`CONNECTION_LOST\` when a certificate with which its connection began expires, even if that certificate has been renewed since. The connection's [age](networking.md#replacing-connections) is no limit. |
+| Duration of a call or stream | It fails with \`CONNECTION_LOST\` when a certificate with which its connection began expires, even if that certificate has been renewed since. The connection's [age](../guide/networking.md#replacing-connections) is no limit. |
 | Size of a call or stream | Over QUIC, it fails with \`CONNECTION_LOST\` if it outlasts the packet limit of its connection's keys (about 300 GB in 1,350-byte packets). |
 | etcd API | See the [differences from etcd](../guide/etcd.md#differences-from-etcd). |
 
@@ -186,9 +186,9 @@ timeout_ms = "10s"
   client options to \`context.client\`.
 - All nodes read an option unless roles are named.
 
-Other pages have the options of [methods](services.md#method-options), [calls](services.md#call-options),
-[worker pools](../guide/worker-pools.md#threads-and-processes), [jobs](jobs.md#options-of-a-submit), [actors](actors.md#options-of-implementactor),
-[partitions](partitions.md#options-of-implementpartitioned) and the
+Other pages have the options of [methods](../guide/services.md#method-options), [calls](../guide/services.md#call-options),
+[worker pools](../guide/worker-pools.md#threads-and-processes), [jobs](jobs.md#options-of-a-submit), [actors](../guide/actors.md#options-of-implementactor),
+[partitions](../guide/partitions.md#options-of-implementpartitioned) and the
 [HTTP gateway](../guide/http.md#options). The [API reference](api.md) has those that a file cannot set, such as \`tls\`, \`services\` and \`logger\`.
 
 ## Presets
