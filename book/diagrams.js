@@ -25,7 +25,13 @@
       block.closest('pre').replaceWith(figure);
     }
     const isDark = document.documentElement.matches('.navy, .coal, .ayu');
-    globalThis.mermaid.initialize({ startOnLoad: false, theme: isDark ? 'dark' : 'neutral' });
+    globalThis.mermaid.initialize({
+      startOnLoad: false,
+      theme: isDark ? 'dark' : 'neutral',
+      // A diagram that is wider than the screen shrinks with its text, so narrow gaps keep it readable on a phone.
+      flowchart: { nodeSpacing: 20, rankSpacing: 40 },
+      sequence: { diagramMarginX: 10 },
+    });
     void globalThis.mermaid.run();
   }
 
