@@ -11,6 +11,7 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { rollup } from 'rollup';
 import dts from 'rollup-plugin-dts';
 import { ENTRIES } from './entries.mjs';
+import { publicMembers } from './public-members.mjs';
 
 /**
  * These types are included, because a project may have to name them. It cannot name a dependency's types under pnpm, nor their
@@ -26,7 +27,7 @@ async function bundleTypes(root) {
       Object.entries(ENTRIES).map(([name, path]) => [name, join(root, 'dist', `${path}.d.ts`)]),
     ),
     external: (id) => id !== SCHEMA_TYPES && /^[@\w]/.test(id) && !/^[A-Za-z]:/.test(id),
-    plugins: [dts({ includeExternal: [SCHEMA_TYPES] })],
+    plugins: [publicMembers(), dts({ includeExternal: [SCHEMA_TYPES] })],
     onwarn: (warning) => {
       // Types that the API mentions without exporting them get their names from `exportAll`.
       if (!warning.message.includes('private shared type exports')) console.warn(warning.message);
