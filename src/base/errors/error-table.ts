@@ -9,7 +9,7 @@ import type { ReasonRow } from './reason-row.js';
 import { SETUP_REASONS } from './setup-reasons.js';
 
 /** The reasons for which a call can fail. */
-export const RPC_REASONS = {
+export const RPC_REASONS = table({
   APPLICATION: {
     code: 'UNKNOWN',
     retryable: false,
@@ -318,10 +318,15 @@ export const RPC_REASONS = {
     remedy: 'pass the data with the call instead of calling back',
   },
   ...CONSENSUS_REASONS,
-} as const satisfies Record<string, ReasonRow>;
+});
 
 export type RpcReason = keyof typeof RPC_REASONS;
 export type SetupReason = keyof typeof SETUP_REASONS;
 export type Reason = RpcReason | SetupReason;
 
 export const REASONS: Readonly<Record<Reason, ReasonRow>> = { ...RPC_REASONS, ...SETUP_REASONS };
+
+/** Keeps only the names in the type, so that the declarations do not repeat the rows. */
+function table<Name extends string>(rows: Record<Name, ReasonRow>): Readonly<Record<Name, ReasonRow>> {
+  return rows;
+}

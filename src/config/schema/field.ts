@@ -33,6 +33,9 @@ export interface FieldMetadata extends FieldText {
   readonly allowed: string;
 }
 
+/** The schema of one option. Its type omits the steps of the pipe, which the declarations would repeat for every option. */
+export type Field<Input, Output = Input> = v.GenericSchema<Input, Output>;
+
 export interface Range {
   readonly min: number;
   readonly max: number;
@@ -56,7 +59,7 @@ export function ratio(range: Range, text: FieldText) {
   return numeric<number>('ratio', range, text, parseNumber);
 }
 
-export function choice<const Choice extends string>(choices: readonly Choice[], text: FieldText) {
+export function choice<const Choice extends string>(choices: readonly Choice[], text: FieldText): Field<Choice> {
   const allowed = choices.join(', ');
   return v.pipe(
     v.custom<Choice>((input) => choices.some((known) => known === input), allowed),
@@ -82,7 +85,11 @@ export function choiceFromEnvironment<Choice extends string>(
 }
 
 /** A size, or one of the given words. */
-export function sizeOr<const Word extends string>(words: readonly Word[], range: Range, text: FieldText) {
+export function sizeOr<const Word extends string>(
+  words: readonly Word[],
+  range: Range,
+  text: FieldText,
+): Field<Word | Size, Word | number> {
   const allowed = `${words.join(', ')} or ${rangeText(range)}`;
   const isWord = (input: unknown): input is Word => words.some((word) => word === input);
   return v.pipe(
@@ -95,7 +102,7 @@ export function sizeOr<const Word extends string>(words: readonly Word[], range:
   );
 }
 
-export function flag(text: FieldText) {
+export function flag(text: FieldText): Field<boolean> {
   const allowed = 'true, false';
   return v.pipe(
     v.custom<boolean>((input) => typeof input === 'boolean', allowed),
@@ -104,7 +111,7 @@ export function flag(text: FieldText) {
 }
 
 /** A short word without white space or control characters. */
-export function word(lengthMax: number, text: FieldText) {
+export function word(lengthMax: number, text: FieldText): Field<string> {
   const allowed = `1..${lengthMax} characters without white space`;
   return v.pipe(
     v.custom<string>((input) => {
@@ -115,7 +122,7 @@ export function word(lengthMax: number, text: FieldText) {
 }
 
 /** Any text without control characters. An empty string means that the option is not set. */
-export function text(lengthMax: number, documentation: FieldText) {
+export function text(lengthMax: number, documentation: FieldText): Field<string> {
   const allowed = `up to ${lengthMax} characters`;
   return v.pipe(
     v.custom<string>((input) => {
@@ -126,7 +133,7 @@ export function text(lengthMax: number, documentation: FieldText) {
 }
 
 /** A list of names of application headers. The output is in lower case, as handlers receive them. */
-export function headerNames(text: FieldText) {
+export function headerNames(text: FieldText): Field<readonly string[]> {
   const { propagatedHeadersMax: countMax, propagatedHeaderNameCharsMax: lengthMax } = LIMITS;
   const allowed = `a list of up to ${countMax} header names that do not begin with flotilla-`;
   const isName = (name: unknown): boolean =>
@@ -146,7 +153,7 @@ function numeric<Input>(
   range: Range,
   text: FieldText,
   read: (input: unknown) => number,
-) {
+): Field<Input, number> {
   const allowed = rangeText(range);
   return v.pipe(
     v.custom<Input>((input) => within(read(input), range), numericErrorMessage(kind, allowed)),
