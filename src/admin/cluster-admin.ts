@@ -46,6 +46,7 @@ export type MembershipChange = MembershipReply['groups'];
 export class ClusterAdmin {
   private readonly director: DirectorCaller;
 
+  /** @hidden */
   constructor(director: DirectorCaller) {
     this.director = director;
   }

@@ -1,6 +1,6 @@
-import { type NodeRole, RpcError } from '../base/index.js';
+import { type IssuerExpiry, type NodeRole, RpcError } from '../base/index.js';
 import type { JobObstacles } from '../jobs/protocol/index.js';
-import type { LongPacketsStatus, NodeActivity } from '../node/index.js';
+import type { LongPacketsStatus, NodeTransport } from '../node/index.js';
 import type { WorkerState } from '../registry/index.js';
 import { defineService, unary } from '../rpc/index.js';
 
@@ -23,7 +23,7 @@ export interface ClusterStatus {
   readonly wallMs: number;
   readonly certificateNotAfterMs?: number | undefined;
   /** The CA in the director's chain that expires first; missing without a chain, as on a simulated network. */
-  readonly issuerExpiry?: NodeActivity['issuerExpiry'];
+  readonly issuerExpiry?: IssuerExpiry | undefined;
   readonly leaseMs: number;
   /** `true` if this director was started with the option `etcd`. */
   readonly servesEtcd?: boolean | undefined;
@@ -47,7 +47,7 @@ export interface ClusterStatus {
    */
   readonly segmentation?: string | undefined;
   /** The QUIC engine of this director, and its use of TLS over TCP; missing if its endpoint does not report them. */
-  readonly transport?: NodeActivity['transport'];
+  readonly transport?: NodeTransport | undefined;
   /** Whether this director uses long packets, which speed up transfers. Missing without QUIC. */
   readonly longPackets?: LongPacketsStatus | undefined;
   /** Methods that clients call but no worker serves, as reported to this director in the last minute. */

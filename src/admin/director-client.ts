@@ -75,6 +75,7 @@ export class DirectorClient implements AsyncDisposable {
   private readonly admins = new Map<string, ClusterAdmin>();
   private openedMetadata: Metadata | undefined;
 
+  /** @hidden */
   constructor(deps: DirectorClientDependencies) {
     this.deps = deps;
   }

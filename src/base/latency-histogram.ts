@@ -71,7 +71,7 @@ export class LatencyHistogram {
     }
   }
 
-  /** The non-empty buckets, as a flat list of index and count pairs. {@link addFilled} reads it. */
+  /** The non-empty buckets, as a flat list of index and count pairs. {@link addFilled} reads it. @internal */
   filled(): number[] {
     const pairs: number[] = [];
     for (let index = 0; index < BUCKETS; index++) {
@@ -81,7 +81,7 @@ export class LatencyHistogram {
     return pairs;
   }
 
-  /** Adds samples that another node has counted. Invalid indexes are ignored. The sum is not updated. */
+  /** Adds samples that another node has counted. Invalid indexes are ignored. The sum is not updated. @internal */
   addFilled(pairs: readonly number[]): void {
     for (let at = 0; at + 1 < pairs.length; at += 2) {
       const [index, count] = [pairs[at] as number, pairs[at + 1] as number];

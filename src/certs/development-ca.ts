@@ -158,7 +158,7 @@ export class DevelopmentCa {
     return { certPem, keyPem: keyToPem(key) };
   }
 
-  /** Signs an arbitrary certificate. Tests use it for invalid ones, which `issue` would not create. */
+  /** Signs an arbitrary certificate. Tests use it for invalid ones, which `issue` would not create. @internal */
   sign(template: CertificateTemplate): Promise<string> {
     return signCertificate(template, { subject: authorityName(this.key), key: this.key });
   }

@@ -245,6 +245,7 @@ export class Director implements AsyncDisposable {
   /**
    * Whether the certificate or key with this SHA-256 fingerprint (lower-case hex) is on the deny list of the cluster or of
    * this node.
+   * @internal
    */
   isDenied(fingerprint: string): boolean {
     return this.deps.runtime.endpoint.trust.denied.has(fingerprint);
@@ -270,7 +271,7 @@ export class Director implements AsyncDisposable {
     });
   }
 
-  /** Returns the statistics that `flotilla top` shows for this node. */
+  /** Returns the statistics that `flotilla top` shows for this node. @internal */
   nodeStats(): NodeStats {
     return this.reporter.report();
   }

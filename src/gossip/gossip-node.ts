@@ -48,8 +48,8 @@ export class GossipNode {
   /** The handlers for the calls of other members. Pass it to the node's `RpcServer`. @internal */
   service: Implementation;
   readonly options: GossipOptions;
-  /** The keyring from the constructor. Changes take effect with the next datagram. */
-  readonly keyring: GossipNodeOptions['keyring'];
+  /** The keys that encrypt this node's gossip. */
+  readonly keyring: Keyring;
   private readonly init: GossipNodeOptions;
   private readonly clock: Clock;
   private readonly logger: Logger;
@@ -63,7 +63,7 @@ export class GossipNode {
   private hasLeft = false;
   private isClosed = false;
 
-  /** @throws FlotillaError `OPTION_INVALID` @internal */
+  /** @throws FlotillaError `OPTION_INVALID` @hidden */
   constructor(init: GossipNodeOptions) {
     const { clock, logger, keyring } = init;
     this.init = init;
@@ -124,11 +124,12 @@ export class GossipNode {
     return this.core.liveCount;
   }
 
-  /** The local health score of this node; see `GossipCore.awareness`. 0 is healthy. */
+  /** The local health score of this node; see `GossipCore.awareness`. 0 is healthy. @internal */
   get awareness(): number {
     return this.core.awareness;
   }
 
+  /** @internal */
   get isPartitionSuspected(): boolean {
     return this.core.isPartitionSuspected;
   }
@@ -201,6 +202,7 @@ export class GossipNode {
   /**
    * Announces that this node leaves the cluster. Resolves when that was sent often enough or `leaveTimeoutMs` has
    * elapsed. Call `close` then.
+   * @internal
    */
   async leave(): Promise<void> {
     if (this.isClosed || this.hasLeft) return;
@@ -276,7 +278,7 @@ export class GossipNode {
     return this.hub.on(type, listener as (event: MembershipEvent) => void);
   }
 
-  /** Calls `listener` for each event of any type. Returns a function that removes it. Its errors are logged. */
+  /** Calls `listener` for each event of any type. Returns a function that removes it. Its errors are logged. @internal */
   onEvent(listener: (event: MembershipEvent) => void): () => void {
     return this.hub.on(undefined, listener);
   }

@@ -112,6 +112,7 @@ const activitySchema = v.object({
 export type NodeActivity = v.InferOutput<typeof activitySchema>;
 export type NodeHistory = NodeActivity['history'];
 export type NodePath = NodeActivity['paths'][number];
+export type NodeTransport = v.InferOutput<typeof transportSchema>;
 export type RecentCalls = v.InferOutput<typeof recentCallsSchema>;
 
 /** How long a fault counts after its method has begun to serve calls again. */

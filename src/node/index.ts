@@ -4,6 +4,7 @@ export {
   FAULT_WINDOW_MS,
   type NodeActivity,
   type NodeHistory,
+  type NodeTransport,
   type RecentCalls,
 } from './activity.js';
 export type { GroupWork } from './activity-log.js';

@@ -39,7 +39,6 @@ import {
   type QuicEndpointOptions as CompleteQuicEndpointOptions,
   type TransportOptions as CompleteTransportOptions,
   createQuicEndpoint as createCompleteQuicEndpoint,
-  type QuicEndpoint,
 } from '../transport/quic/index.js';
 import { openEndpoint } from './open-endpoint.js';
 
@@ -54,13 +53,19 @@ export interface QuicEndpointOptions
   readonly peerCosts?: CompleteQuicEndpointOptions['peerCosts'];
 }
 
+interface StandaloneEndpoint extends NodeEndpoint {
+  readonly identity: PeerIdentity;
+  /** Reloads the certificate files, and returns whether anything changed. */
+  reloadTls(): Promise<boolean>;
+}
+
 /**
  * Binds a UDP socket and creates an endpoint on it.
  *
  * @throws FlotillaError `NATIVE_UNAVAILABLE`, `CERT_MISSING`, `CERT_INVALID`, `ADDRESS_IN_USE`, `ADDRESS_UNREACHABLE`,
  *   `OPTION_INVALID`
  */
-export async function createQuicEndpoint(options: QuicEndpointOptions): Promise<QuicEndpoint> {
+export async function createQuicEndpoint(options: QuicEndpointOptions): Promise<StandaloneEndpoint> {
   const transport = parseTransportOptions(options.transport);
   return await createCompleteQuicEndpoint({ ...options, transport, buffers: options.buffers ?? BUFFERS });
 }
@@ -75,9 +80,7 @@ export interface EndpointOptions extends Omit<QuicEndpointOptions, 'transport'> 
  * @throws FlotillaError as {@link createQuicEndpoint}; `NATIVE_UNAVAILABLE` only if `transport` requires QUIC or names
  *   an engine
  */
-export async function createEndpoint(
-  options: EndpointOptions,
-): Promise<NodeEndpoint & { readonly identity: PeerIdentity; reloadTls(): Promise<boolean> }> {
+export async function createEndpoint(options: EndpointOptions): Promise<StandaloneEndpoint> {
   const transport = parseTransportOptions(options.transport);
   return (await openEndpoint({ ...options, transport, buffers: options.buffers ?? BUFFERS, accepts: true })).endpoint;
 }

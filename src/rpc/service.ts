@@ -352,7 +352,7 @@ export interface CallContext {
   readonly drainSignal?: AbortSignal | undefined;
   /** Values that interceptors pass to handlers. */
   readonly values: Map<unknown, unknown>;
-  /** Bytes of replies and messages that are queued for the caller's connection. */
+  /** Bytes of replies and messages that are queued for the caller's connection. @internal */
   readonly unsentBytes: number;
   /** Whether the request came as 0-RTT data and may be a replay. This only happens to idempotent methods. */
   readonly earlyData: boolean;

@@ -260,7 +260,7 @@ export class Worker implements AsyncDisposable {
     return this.http?.address;
   }
 
-  /** Whether the cluster or this node denies the certificate or key with this SHA-256 fingerprint (lower-case hex). */
+  /** Whether the cluster or this node denies the certificate or key with this SHA-256 fingerprint (lower-case hex). @internal */
   isDenied(fingerprint: string): boolean {
     return this.runtime.endpoint.trust.denied.has(fingerprint);
   }
@@ -299,7 +299,7 @@ export class Worker implements AsyncDisposable {
     return await this.nodeClient.ready();
   }
 
-  /** Returns the statistics that other nodes can ask for. `flotilla top` shows them. */
+  /** Returns the statistics that other nodes can ask for. `flotilla top` shows them. @internal */
   nodeStats(): NodeStats {
     return this.reporter.report();
   }

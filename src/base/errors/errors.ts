@@ -90,7 +90,7 @@ export class RpcError extends Error {
     return new RpcError(REASONS[reason].code, message, { ...options, reason });
   }
 
-  /** Returns the same error for a call that may have been executed, by an earlier attempt or by a handler that has started. */
+  /** Returns the same error for a call that may have been executed, by an earlier attempt or by a handler that has started. @internal */
   asMaybeExecuted(): RpcError {
     return this.maybeExecuted ? this : this.copy({ maybeExecuted: true, cause: this });
   }

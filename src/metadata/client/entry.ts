@@ -25,6 +25,7 @@ export class MetadataEntry {
   /** The lease that the key is attached to; 0 for none. */
   readonly lease: number;
 
+  /** @hidden */
   constructor(item: KeyValue) {
     this.key = textOfKey(item.key);
     this.value = item.value;

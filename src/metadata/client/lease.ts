@@ -42,7 +42,7 @@ export class MetadataLease implements AsyncDisposable {
   private expiry: Timer;
   private heldKey: HeldKey | undefined;
 
-  /** @param sentAtMs the time of `ProcessHealth.leaseClock` just before the lease was requested */
+  /** @param sentAtMs the time of `ProcessHealth.leaseClock` just before the lease was requested @hidden */
   constructor(host: LeaseHost, id: number, ttlMs: number, sentAtMs: number) {
     this.host = host;
     this.history = host.histories.current;

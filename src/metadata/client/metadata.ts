@@ -95,7 +95,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
   private readonly call: OuterCall | undefined;
   private closing: Promise<void> | undefined;
 
-  /** @param within the underlying store and the RPC to bind this view to; see {@link within} */
+  /** @param within the underlying store and the RPC to bind this view to; see {@link within} @hidden */
   constructor(deps: MetadataDependencies, within?: { readonly store: Metadata; readonly call: OuterCall | undefined }) {
     const { backend, clock, random, logger, loadShedding, onShed } = deps;
     this.deps = deps;

@@ -26,6 +26,7 @@ export class MetadataMirror implements Disposable {
   /** `opening` until the copy is loaded, and a director has answered its watch. */
   private state: 'opening' | 'current' | 'outdated' = 'opening';
 
+  /** @hidden */
   constructor(host: MirrorHost, prefix: string) {
     this.host = host;
     this.prefix = prefix;

@@ -93,7 +93,7 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
   private waitsForSlot: boolean;
   private rejectedSinceMs: number | undefined;
 
-  /** @param outer the signal of the RPC that the watch is bound to */
+  /** @param outer the signal of the RPC that the watch is bound to @hidden */
   constructor(host: WatchHost, range: KeyRange, options: WatchKeysOptions, outer?: AbortSignal) {
     this.host = host;
     const { fromRevision, withPrevious = false, waitForRoom = false, signal } = WATCH_OPTIONS.read(options);

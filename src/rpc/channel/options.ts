@@ -68,6 +68,7 @@ export interface ChannelOptions {
   /**
    * Counts the calls of all channels of a client, which decides when requests are flushed. Default: each connection
    * counts its own.
+   * @internal
    */
   readonly allCalls?: CallCount | undefined;
   readonly interceptors?: readonly ClientInterceptor[] | undefined;

@@ -43,11 +43,11 @@ import { StreamCalls } from './stream-calls.js';
  * `NOT_CONNECTED`, unless they set `waitForReady`.
  */
 export class CompleteRpcChannel implements Caller {
-  /** The number of in-flight calls at the peer, according to its last reply. */
+  /** The number of in-flight calls at the peer, according to its last reply. @internal */
   peerLoad = 0;
   /** @internal */
   peerStreams: ReadonlyMap<string, number> | undefined = undefined;
-  /** The exponentially weighted mean latency of unary calls in milliseconds; 0 before the first answer. */
+  /** The exponentially weighted mean latency of unary calls in milliseconds; 0 before the first answer. @internal */
   latencyEwmaMs = 0;
   /** The latency of unary calls by traffic class. Results and errors that the peer sent both count as answers. */
   readonly latency = new ClassLatency();
@@ -161,6 +161,7 @@ export class CompleteRpcChannel implements Caller {
    * Calls `listener` when a new connection has replaced one that still works, because of its age. The old one stays
    * open until its last call has ended, so long-lived streams should be reopened. Returns a function that removes the
    * listener.
+   * @internal
    */
   onReplaced(listener: () => void): () => void {
     return this.replacedListeners.add(listener);
@@ -186,6 +187,7 @@ export class CompleteRpcChannel implements Caller {
    * since then, the channel opens a new one, and keeps the one that the peer answers on. Otherwise the death of the
    * peer's process is only noticed at the QUIC idle timeout. After `silenceMs` without packets the calls fail with
    * `CONNECTION_LOST`.
+   * @internal
    */
   onSilence(sinceMs: number): void {
     this.connections.onSilence(sinceMs);

@@ -52,7 +52,7 @@ export interface ServerOptions {
   /** What peers may do. Default: everything, which suits servers without a cluster. */
   readonly access?: AccessPolicy | undefined;
   readonly interceptors?: readonly ServerInterceptor[] | undefined;
-  /** Creates `context.client` for the handler of a call. Servers without a cluster have none. */
+  /** Creates `context.client` for the handler of a call. Servers without a cluster have none. @internal */
   readonly clientFor?: ((context: CallContext) => CallContext['client']) | undefined;
   /** The port of the bulk endpoint, advertised to clients in the hello. */
   readonly bulkPort?: (() => number | undefined) | undefined;
@@ -60,11 +60,11 @@ export interface ServerOptions {
   readonly isMisdirected?: ((hello: Hello) => boolean) | undefined;
   /** How replies are compressed, for clients that support it. A function chooses it for each method. */
   readonly compression: CompressionPolicy | ((method: string) => CompressionPolicy);
-  /** Returns the counter of an application method's running handlers, for the watchdog thread. Default: none. */
+  /** Returns the counter of an application method's running handlers, for the watchdog thread. Default: none. @internal */
   readonly runningOf?: ((method: string) => { count(by: 1 | -1): void } | undefined) | undefined;
-  /** Default: no limit. */
+  /** Default: no limit. @internal */
   readonly requestMemory?: RequestMemory | undefined;
-  /** Compresses large unary replies in the background. Without it, compression blocks the event loop. */
+  /** Compresses large unary replies in the background. Without it, compression blocks the event loop. @internal */
   readonly compressor?: Pick<BackgroundCompressor, 'accepts' | 'compress'> | undefined;
 }
 

@@ -246,6 +246,7 @@ export class CompleteRpcServer {
    * Call it after {@link drain}. Waits until the clients have been sent their last replies, at most until `endMs`, and
    * have closed their connections. Clients that are unaware of the shutdown stay connected; for them, it waits
    * `lingerMs` after the last byte.
+   * @internal
    */
   async linger(lingerMs: number, endMs: number): Promise<void> {
     let lastSendMs = this.clock.nowMs();

@@ -61,6 +61,7 @@ export class MemoryEndpoint implements NodeEndpoint {
   /** @internal */
   denied: ReadonlySet<string> = new Set();
 
+  /** @hidden */
   constructor(network: EndpointNetwork, address: SocketAddress, options: MemoryEndpointOptions, ticketKey: Uint8Array) {
     this.network = network;
     this.address = address;

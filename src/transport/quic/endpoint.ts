@@ -59,9 +59,9 @@ export interface QuicEndpointOptions extends TlsEndpointOptions {
   readonly transport: TransportOptions;
   /** Creates the send scheduler for each connection (`ClassScheduler`). */
   readonly scheduler: SendSchedulerFactory;
-  /** Detects peers whose datagrams cost too much CPU time. All sockets of a node share one. Default: a new one. */
+  /** Detects peers whose datagrams cost too much CPU time. All sockets of a node share one. Default: a new one. @internal */
   readonly peerCosts?: PeerCosts | undefined;
-  /** When a packet to each director was last lost. All sockets of a node share one map. Default: a new one. */
+  /** When a packet to each director was last lost. All sockets of a node share one map. Default: a new one. @internal */
   readonly lastLossMs?: FollowUpContext['lastLossMs'] | undefined;
 }
 

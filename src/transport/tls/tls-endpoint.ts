@@ -142,7 +142,7 @@ export interface TlsEndpointOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** Limits the memory that connections use for buffers. All sockets of a node share one. */
+  /** Limits the memory that connections use for buffers. All sockets of a node share one. @internal */
   readonly buffers: BufferBudget;
   /** The class whose share of the event loop the socket uses. Default: `data`. */
   readonly trafficClass?: 'data' | 'bulk' | undefined;

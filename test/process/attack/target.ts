@@ -131,7 +131,7 @@ export class Target {
 
   /** The socket of an attacker with a certificate. `close` closes it. */
   async endpoint(role: 'client' | 'worker', id: string, transport: TransportOptions = {}): Promise<QuicEndpoint> {
-    const endpoint = await createQuicEndpoint({
+    const endpoint = (await createQuicEndpoint({
       clock: systemClock,
       random: systemRandom,
       logger: silentLogger,
@@ -139,7 +139,7 @@ export class Target {
       scheduler: () => new ClassScheduler(),
       listen: { host: '127.0.0.1', port: 0 },
       tls: await this.certificate(role, id),
-    });
+    })) as QuicEndpoint;
     this.endpoints.push(endpoint);
     return endpoint;
   }

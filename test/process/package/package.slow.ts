@@ -7,6 +7,7 @@ import { build } from 'esbuild';
 import { temporaryDirectory } from '../../support/certs.js';
 import { PRINT_LOADED_ETCD } from '../etcd/loaded-code.js';
 import { ROOT } from '../examples/program.js';
+import { declaredMembers } from './declared-members.js';
 import { passedWithFakeTimers } from './fake-timers/run.js';
 import {
   expectListed,
@@ -25,6 +26,18 @@ import { makeSources, type Sources } from './sources.js';
 
 const SUBPATHS = ['admin', 'balancing', 'certs', 'config', 'system', 'transport'];
 const PAGE = 'src/dashboard/page';
+/** Each of these leads to many more internal types. */
+const INTERNAL_CLASSES = [
+  'BufferBudget',
+  'ChannelPool',
+  'Directors',
+  'MemoryConnection',
+  'QuicConnection',
+  'QuicEndpoint',
+  'RegistryWatcher',
+  'Router',
+  'WorkerTable',
+];
 
 /** Runs a cluster of one worker, in a module or in CommonJS. */
 const BODY = `
@@ -396,6 +409,31 @@ describe('the npm package', () => {
     const { same, different } = compareModuleSystems(installed.folder, entries);
     expect(different).to.deep.equal([]);
     expect(same).to.include.members(['flotilla-rpc/actors: ActorType', 'flotilla-rpc/testing: SimulatedClock']);
+  });
+
+  it('declares no private members and no internal classes', () => {
+    const declared = declaredMembers(join(installed.folder, 'node_modules/flotilla-rpc/lib'));
+    const nonPublic = [...declared.values()].flat().filter((member) => /^(?:private |protected |#)/.test(member));
+    expect([...new Set(nonPublic)]).to.have.members(['#private;', 'private constructor();']);
+    expect(INTERNAL_CLASSES.filter((name) => declared.has(name))).to.deep.equal([]);
+  });
+
+  it('has types that reject a copy of a client, and the construction of what Flotilla creates', async () => {
+    installed.write(
+      'nominal.mts',
+      `import { ClusterClient, Metadata, Worker } from 'flotilla-rpc';
+      declare const copy: Pick<ClusterClient, keyof ClusterClient>;
+      // @ts-expect-error
+      export const client: ClusterClient = copy;
+      // @ts-expect-error
+      new Worker();
+      // @ts-expect-error
+      new Metadata();
+      export const storeOf = (value: unknown): Metadata | undefined => (value instanceof Metadata ? value : undefined);`,
+    );
+    const compilerOptions = { module: 'nodenext', strict: true, noEmit: true, types: ['node'] };
+    installed.write('tsconfig.json', JSON.stringify({ compilerOptions, files: ['nominal.mts'] }));
+    expect(await installed.node(join(ROOT, 'node_modules/@typescript/native/bin/tsc'), '-p', '.')).to.equal('');
   });
 
   it('compiles a module that uses the actor and the augmentation of a CommonJS contract', async () => {

@@ -24,7 +24,7 @@ export class Keyring {
   clusterId: string;
   private entries: { readonly key: Uint8Array; readonly bound: ClusterKey }[];
 
-  /** @throws FlotillaError `OPTION_INVALID` without a key, or with one that is not 32 bytes long */
+  /** @throws FlotillaError `OPTION_INVALID` without a key, or with one that is not 32 bytes long @hidden */
   constructor(clusterId: string, keys: readonly Uint8Array[]) {
     this.clusterId = clusterId;
     this.entries = [];
@@ -42,6 +42,7 @@ export class Keyring {
    * Adds a key that opens datagrams. Does nothing when the keyring has it already.
    *
    * @throws FlotillaError `OPTION_INVALID` when the key is not 32 bytes long or the keyring is full
+   * @internal
    */
   install(key: Uint8Array): void {
     if (key.length !== nacl.secretbox.keyLength) {
@@ -54,14 +55,14 @@ export class Keyring {
     this.entries.push({ key: key.slice(), bound: bindToCluster(key, this.clusterId) });
   }
 
-  /** Makes `key` the one that seals. @throws FlotillaError `OPTION_INVALID` when it is not installed */
+  /** Makes `key` the one that seals. @throws FlotillaError `OPTION_INVALID` when it is not installed @internal */
   use(key: Uint8Array): void {
     const entry = this.find(key);
     if (entry === undefined) throw new FlotillaError('OPTION_INVALID', 'install a gossip key before it is used');
     this.entries = [entry, ...this.entries.filter((other) => other !== entry)];
   }
 
-  /** Removes a key, if it is there. @throws FlotillaError `OPTION_INVALID` for the key that seals */
+  /** Removes a key, if it is there. @throws FlotillaError `OPTION_INVALID` for the key that seals @internal */
   remove(key: Uint8Array): void {
     const entry = this.find(key);
     if (entry === undefined) return;
@@ -75,6 +76,7 @@ export class Keyring {
    * Replaces all keys. The first one seals from now on.
    *
    * @throws FlotillaError `OPTION_INVALID` when there is no key or an invalid one; the old keys then stay
+   * @internal
    */
   replace(keys: readonly Uint8Array[]): void {
     const [sealing] = keys;
@@ -89,12 +91,12 @@ export class Keyring {
     }
   }
 
-  /** The key that seals. */
+  /** The key that seals. @internal */
   get primary(): ClusterKey {
     return (this.entries[0] as { readonly bound: ClusterKey }).bound;
   }
 
-  /** Decrypts a box with the key that fits, or returns `undefined` when none does. */
+  /** Decrypts a box with the key that fits, or returns `undefined` when none does. @internal */
   open(box: Uint8Array, nonce: Uint8Array, hint: number): Uint8Array | undefined {
     for (const { bound } of this.entries) {
       if (bound.hint !== hint) continue;

@@ -27,7 +27,7 @@ export class MetadataElection {
   private readonly outer: AbortSignal | undefined;
   private leadership: MetadataLeadership | undefined;
 
-  /** @param outer the signal of the RPC that `metadata` is bound to */
+  /** @param outer the signal of the RPC that `metadata` is bound to @hidden */
   constructor(metadata: MetadataApi, clock: Clock, name: string, prefix: string, outer?: AbortSignal) {
     this.outer = outer;
     this.metadata = metadata;
@@ -110,6 +110,7 @@ export class MetadataLeadership implements AsyncDisposable {
   private readonly place: QueuePlace;
   private readonly what: string;
 
+  /** @hidden */
   constructor(metadata: MetadataApi, name: string, place: QueuePlace) {
     this.metadata = metadata;
     this.place = place;

@@ -43,6 +43,7 @@ export class MetadataLock implements AsyncDisposable {
   readonly key: string;
   private readonly place: QueuePlace;
 
+  /** @hidden */
   constructor(name: string, place: QueuePlace) {
     this.name = name;
     this.place = place;

@@ -35,7 +35,7 @@ async function open(kind: string, role: 'worker' | 'client', options: Partial<Qu
     return await endpoint(role, role, { ...options, transport: { ...transport, engine: kind } });
   }
   const api: typeof transportApi = await importFrom(buildOf(RELEASES[kind] as string).dir, 'entries/transport.js');
-  const made = await api.createQuicEndpoint({
+  const made = (await api.createQuicEndpoint({
     listen: { host: '127.0.0.1', port: 0 },
     tls: await pemFor(role, role),
     clock: systemClock,
@@ -45,7 +45,7 @@ async function open(kind: string, role: 'worker' | 'client', options: Partial<Qu
     ...options,
     // The build of a release has no addon, which the test run's FLOTILLA_ENGINE asks for.
     transport: { ...transport, engine: 'matrixai' },
-  });
+  })) as QuicEndpoint;
   released.push(made);
   return made;
 }

@@ -58,7 +58,7 @@ export async function endpoint(
   id: string,
   options: Partial<QuicEndpointOptions> = {},
 ): Promise<QuicEndpoint> {
-  const made = await createQuicEndpoint({
+  const made = (await createQuicEndpoint({
     listen: { host: '127.0.0.1', port: 0 },
     tls: await pemFor(role, id),
     clock: systemClock,
@@ -66,7 +66,7 @@ export async function endpoint(
     logger: silentLogger,
     scheduler: () => new ClassScheduler(),
     ...options,
-  });
+  })) as QuicEndpoint;
   opened.push(made);
   return made;
 }
