@@ -82,7 +82,7 @@ async function report(suite: Suite, options: BenchOptions, { rows, timelines, fo
   // In a run that names the engines, the preferred one stands for Flotilla.
   const subject =
     ['flotilla', 'addon', 'matrixai'].find((name) => rows.some(({ system }) => system === name)) ?? 'flotilla';
-  process.stdout.write(`${renderTable(rows, subject)}\n\n${footer}\n`);
+  process.stdout.write(`${suite.table?.(rows) ?? renderTable(rows, subject)}\n\n${footer}\n`);
   if (options.profileDir !== undefined) process.stdout.write(`\n${await profileReport(options.profileDir)}\n`);
   if (options.jsonFile !== undefined) await writeFile(options.jsonFile, `${JSON.stringify(rows, null, 2)}\n`);
   if (options.plotFile !== undefined) await writeFile(options.plotFile, await draw(suite, rows, timelines));

@@ -7,7 +7,7 @@ export interface BenchOptions {
   /** Length of each measurement. Every round measures each system and case once. */
   readonly seconds: number;
   readonly warmupSeconds: number;
-  /** How long the `application`, `rpc` and `raft` suites load new Node.js processes before their first round. */
+  /** How long the `application`, `rpc` and `raft` suites load new Node.js processes before their first round, and `features` before each case. */
   readonly settleSeconds: number;
   /** How long the `raft` suite waits before it measures idle members. */
   readonly idleSeconds: number;
@@ -80,7 +80,7 @@ export interface SuiteNames {
   /** Replaces the default of `--collect`. */
   readonly collectAfterBytes?: number;
   /** Replaces the usual defaults, except with `--smoke`. */
-  readonly defaults?: Pick<BenchOptions, 'seconds' | 'warmupSeconds' | 'rounds'>;
+  readonly defaults?: Pick<BenchOptions, 'seconds' | 'warmupSeconds' | 'rounds'> & { readonly settleSeconds?: number };
 }
 
 /**
@@ -120,7 +120,7 @@ export function parseBenchArguments(
     suite,
     seconds,
     warmupSeconds: numberFlag('warmup', values.warmup, defaults?.warmupSeconds ?? Math.min(1, seconds / 2), 0, 3_600),
-    settleSeconds: numberFlag('settle', values.settle, smoke ? 0 : 20, 0, 3_600),
+    settleSeconds: numberFlag('settle', values.settle, smoke ? 0 : (defaults?.settleSeconds ?? 20), 0, 3_600),
     idleSeconds: numberFlag('idle', values.idle, smoke ? 0.1 : 300, 0, 3_600),
     rounds: integerFlag('rounds', values.rounds, smoke ? 1 : (defaults?.rounds ?? 3), 1, 1_000),
     spreadPercent: values.spread === undefined ? undefined : integerFlag('spread', values.spread, 0, 1, 100),
@@ -168,7 +168,8 @@ ${lines.join('\n')}
 options
   --seconds N    length of each measurement (default 2)
   --warmup N     seconds of load before each measurement (default 1, or half of --seconds); V8 needs 10 to 20 to optimise
-  --settle N     seconds of load for new Node.js processes in the application, rpc and raft suites (default 20)
+  --settle N     seconds of load for new Node.js processes in the application, rpc and raft suites (default 20), and
+                 for each system before each case of the features suite (default 2)
   --idle N       seconds before the raft suite measures idle members (default 300)
   --rounds N     number of rounds; the result is the median (default 3); the application suite runs a third as many for
                  sustained loads, and measures those for 3 times --seconds after at least 2 s of warm-up

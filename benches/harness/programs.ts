@@ -23,11 +23,14 @@ export async function rustProgram(folder: string, name: string): Promise<string>
   return join(target, 'release', name);
 }
 
-/** The program in the variable `NATS_SERVER`, or else the one on PATH. */
-export function natsServer(): string {
-  const program = process.env.NATS_SERVER ?? 'nats-server';
-  if (spawnSync(program, ['--version']).status === 0) return program;
-  throw new Error(`${program} does not run; to install it: export $(.ci/tool nats)`);
+export const natsServer = (): string => toolProgram('nats', process.env.NATS_SERVER ?? 'nats-server', '--version');
+export const redisServer = (): string => toolProgram('redis', process.env.REDIS_SERVER ?? 'redis-server', '--version');
+export const etcdctl = (): string => toolProgram('etcd', process.env.ETCDCTL ?? 'etcdctl', 'version');
+
+/** Returns a program that `.ci/tool` installs under the name `tool`, after checking that it runs. */
+function toolProgram(tool: string, program: string, versionArgument: string): string {
+  if (spawnSync(program, [versionArgument]).status === 0) return program;
+  throw new Error(`${program} does not run; to install it: export $(.ci/tool ${tool})`);
 }
 
 /** Builds Flotilla's package in `lib`, unless it is newer than `dist`. Resolves to the URL of an entry point. */

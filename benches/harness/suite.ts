@@ -12,6 +12,8 @@ export interface Suite extends SuiteNames {
   readonly plotted?: readonly string[];
   /** What `--plot` draws instead of bar charts. */
   curves?(rows: readonly Row[]): LoadCurve[];
+  /** Replaces the usual table of the results. */
+  table?(rows: readonly Row[]): string;
   /** Describes the parameters of a run in one line, for the header. */
   describe(options: BenchOptions): string;
   /** Describes what `--datagram` means in this run, for the header. Default: it is `transport.datagramBytesMax` of all nodes. */

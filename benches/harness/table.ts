@@ -44,7 +44,7 @@ export function formatFigure(value: number): string {
 }
 
 /** A median of differing rounds is followed by its spread. Other values can be exact counts, so they keep their digits. */
-function formatCell(row: Row | undefined): string {
+export function formatCell(row: Row | undefined): string {
   if (row === undefined) return '-';
   const spread = spreadPercentOf(row);
   const isConstant = row.min === row.value && row.max === row.value;
@@ -58,7 +58,7 @@ function ratio(ours: Row | undefined, theirs: Row | undefined): string {
 }
 
 /** Aligns the cells in columns: the first `leftCount` columns to the left, the others to the right. */
-function align(lines: readonly (readonly string[])[], leftCount: number): string {
+export function align(lines: readonly (readonly string[])[], leftCount: number): string {
   const widths = (lines[0] ?? []).map((_, column) => Math.max(...lines.map((line) => (line[column] ?? '').length)));
   const draw = (line: readonly string[]) =>
     line

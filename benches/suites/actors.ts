@@ -1,12 +1,11 @@
 import type { BenchOptions } from '../harness/arguments.js';
-import { BenchCertificates } from '../harness/certificates.js';
-import { Child } from '../harness/child.js';
+import type { Child } from '../harness/child.js';
 import { figuresOf, type LoadResult } from '../harness/load.js';
 import { rotated } from '../harness/rotation.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
 import { needsRound } from '../harness/spread.js';
 import { type Suite, selected } from '../harness/suite.js';
-import type { Member } from '../systems/actors/node-process.js';
+import { ActorCluster } from '../systems/actors/cluster.js';
 
 const PARTITION_CASES: Readonly<Record<string, { sizeBytes: number; concurrency: number }>> = {
   'partition-100B': { sizeBytes: 100, concurrency: 256 },
@@ -35,7 +34,7 @@ export const actorsSuite: Suite = {
   describe: ({ rounds, seconds }) =>
     `calls: 256 concurrent calls to 1,000 actors, or to 1 with a larger state (4 calls if they are slow), on 1 worker, ${rounds} rounds of ${seconds} s; partition: 256 concurrent echoes of 100 B, or 64 of 100 KB, to 12 partitions; idle: 100,000 actors; kill: a call made at the SIGKILL of the owner, lease 5 s; 1 director in memory`,
   run: async (options, progress) => {
-    const cluster = new BenchCluster();
+    const cluster = new ActorCluster();
     const rows: Row[] = [];
     try {
       await cluster.start();
@@ -58,42 +57,7 @@ export const actorsSuite: Suite = {
 /** One actor runs these calls one at a time, so a long backlog would outlast the measurement. */
 const SLOW_SINGLE_ACTORS = ['map', 'save1k', 'read100k', 'save100k'];
 
-class BenchCluster {
-  readonly children: Child[] = [];
-  client!: Child;
-  worker!: Child;
-  private readonly certificates = new BenchCertificates();
-  private director = '';
-
-  async start(): Promise<void> {
-    this.director = await this.child('d1').request<string>('startDirector', await this.member('director', 'd1'));
-    this.client = this.child('client');
-    await this.client.request('startClient', await this.member('client', 'operator'));
-    this.worker = await this.addWorker('w1');
-  }
-
-  async addWorker(id: string): Promise<Child> {
-    const worker = this.child(id);
-    await worker.request('startWorker', await this.member('worker', id));
-    return worker;
-  }
-
-  async stop(): Promise<void> {
-    for (const child of this.children.reverse()) await child.stop();
-  }
-
-  private child(name: string): Child {
-    const child = new Child(name, '../systems/actors/node-process.js', import.meta.url);
-    this.children.push(child);
-    return child;
-  }
-
-  private async member(role: 'director' | 'worker' | 'client', id: string): Promise<Member> {
-    return { id, tls: await this.certificates.issue(role, id), director: this.director };
-  }
-}
-
-async function measureCalls(cluster: BenchCluster, options: BenchOptions): Promise<Row[]> {
+async function measureCalls(cluster: ActorCluster, options: BenchOptions): Promise<Row[]> {
   await cluster.client.request('activate', { prefix: 'active', count: 1_000 });
   const loads = selected(actorsSuite.systems, options.systems).map((system) => ({
     system,
@@ -102,7 +66,7 @@ async function measureCalls(cluster: BenchCluster, options: BenchOptions): Promi
   return await compare(cluster, { name: 'calls', request: 'load', loads }, options);
 }
 
-function measurePartitions(cluster: BenchCluster, name: string, options: BenchOptions): Promise<Row[]> {
+function measurePartitions(cluster: ActorCluster, name: string, options: BenchOptions): Promise<Row[]> {
   const loads = selected(['flotilla', 'plain'], options.systems).map((system) => ({
     system,
     ...PARTITION_CASES[name],
@@ -120,7 +84,7 @@ interface Comparison {
 
 /** Measures each load once per round. */
 async function compare(
-  { client, worker }: BenchCluster,
+  { client, worker }: ActorCluster,
   { name, request, loads }: Comparison,
   options: BenchOptions,
 ): Promise<Row[]> {
@@ -140,14 +104,14 @@ async function compare(
 }
 
 /** The state is a small integer, which takes no memory. The keys are included. */
-async function measureIdle({ client, worker }: BenchCluster, { smoke }: BenchOptions): Promise<Figure> {
+async function measureIdle({ client, worker }: ActorCluster, { smoke }: BenchOptions): Promise<Figure> {
   const count = smoke ? 1_000 : 100_000;
   const before = await worker.request<number>('usedBytes');
   await client.request('activate', { prefix: 'idle', count });
   return { metric: 'bytesPerActor', value: ((await worker.request<number>('usedBytes')) - before) / count, unit: 'B' };
 }
 
-async function measureKill(cluster: BenchCluster): Promise<Figure> {
+async function measureKill(cluster: ActorCluster): Promise<Figure> {
   await cluster.addWorker('w2');
   const pid = await cluster.client.request<number>('owner');
   const startMs = performance.now();

@@ -1,12 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BenchOptions } from '../harness/arguments.js';
 import type { Child } from '../harness/child.js';
-import { LatencyRecorder } from '../harness/latency.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, median, medianRows, type Row } from '../harness/row.js';
 import { needsRound } from '../harness/spread.js';
 import { type Suite, selected } from '../harness/suite.js';
-import { JobDeployment } from '../systems/jobs/deployment.js';
+import { JobDeployment, measureStarts } from '../systems/jobs/deployment.js';
 
 /**
  * Measures durable jobs on one and on three directors, alongside BullMQ on a Redis with `appendfsync always` and on one
@@ -60,7 +59,7 @@ async function compare(cases: string[], systems: string[], options: BenchOptions
       for (let round = 1; needsRound(round, options, measured); round += 1) {
         for (const { system, client, rounds } of runs) {
           progress.show(`${name}: ${system}, round ${round} of ${options.rounds}`);
-          rounds.push(await (name === 'empty' ? measureRate(client, jobs) : measureLatency(client, probes)));
+          rounds.push(await (name === 'empty' ? measureRate(client, jobs) : measureStarts(client, probes, IDLE_MS)));
         }
       }
       rows.push(...runs.flatMap(({ system, rounds }) => medianRows({ suite: 'jobs', case: name, system }, rounds)));
@@ -75,15 +74,6 @@ async function measureRate(client: Child, jobs: number): Promise<Figure[]> {
   const startMs = performance.now();
   await client.request('run', new Array(jobs).fill(0));
   return [{ metric: 'jobsPerSecond', value: (1_000 * jobs) / (performance.now() - startMs), unit: 'jobs/s' }];
-}
-
-async function measureLatency(client: Child, probes: number): Promise<Figure[]> {
-  const latencies = new LatencyRecorder();
-  while (latencies.count < probes) {
-    await sleep(IDLE_MS);
-    latencies.record(await client.request('startLatencyMs'));
-  }
-  return latencies.figures().filter(({ metric }) => ['p50Ms', 'p90Ms', 'maxMs'].includes(metric));
 }
 
 async function measureBacklog(deployment: JobDeployment, options: BenchOptions, progress: Progress): Promise<Figure[]> {

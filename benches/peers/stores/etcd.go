@@ -2,8 +2,10 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"errors"
+	"fmt"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
@@ -47,6 +49,30 @@ func (s *etcdStore) isLeader(ctx context.Context) (bool, error) {
 }
 
 func (s *etcdStore) close() { s.client.Close() }
+
+// measureLarge writes or reads one large value. The first process compacts the history beforehand, because etcd never
+// does so by default, and would reach its quota of 2 GB.
+func measureLarge(s *etcdStore, number int, job job, onMeasuring func()) (*result, error) {
+	random := make([]byte, job.LargeBytes)
+	rand.Read(random)
+	key, large := fmt.Sprint("large-", number), string(random)
+	ctx, cancel := context.WithTimeout(context.Background(), giveUp)
+	defer cancel()
+	written, err := s.client.Put(ctx, key, large)
+	if err == nil && number == 0 {
+		_, err = s.client.Compact(ctx, written.Header.Revision, clientv3.WithCompactPhysical())
+	}
+	if err != nil {
+		return nil, err
+	}
+	return closedLoop(job, onMeasuring, func(ctx context.Context, _ int) error {
+		if job.Operation != "write" {
+			return s.read(ctx, key, job.Operation == "linearizable")
+		}
+		_, err := s.client.Put(ctx, key, large)
+		return err
+	})
+}
 
 // measureWatches changes a key that job.Concurrency watches of one stream observe. A call is one change with all its
 // events.

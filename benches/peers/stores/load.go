@@ -44,6 +44,7 @@ func keySequence(seed int) func() string {
 type job struct {
 	Operation, Clients  string
 	Concurrency         int
+	LargeBytes          int
 	WarmupMs, MeasureMs float64
 }
 
@@ -57,6 +58,9 @@ func (p *process) measure(job job, onMeasuring func()) (*result, error) {
 	shared := p.members[p.leader]
 	if job.Operation == "watch" {
 		return measureWatches(shared.(*etcdStore), job, onMeasuring)
+	}
+	if job.LargeBytes > 0 {
+		return measureLarge(shared.(*etcdStore), p.number, job, onMeasuring)
 	}
 	for job.Clients == "separate" && len(p.separate) < job.Concurrency {
 		own, err := p.dial(p.leader)

@@ -9,6 +9,12 @@ export async function* chunksOf(sizeBytes: number): AsyncGenerator<Uint8Array> {
   for (let leftBytes = sizeBytes; leftBytes > 0; leftBytes -= CHUNK.length) yield CHUNK.subarray(0, leftBytes);
 }
 
+export async function countMessages(messages: AsyncIterable<unknown>): Promise<number> {
+  let count = 0;
+  for await (const _ of messages) count++;
+  return count;
+}
+
 export async function countBytes(chunks: AsyncIterable<Uint8Array>): Promise<number> {
   let bytes = 0;
   for await (const chunk of chunks) bytes += chunk.length;

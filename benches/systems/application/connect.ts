@@ -34,7 +34,7 @@ export const stack: Stack = {
       });
       return createClient(Orders, transport).echo;
     });
-    return { echo: roundRobin(workers) };
+    return { echo: roundRobin<Order>(workers) };
   },
 };
 

@@ -4,11 +4,11 @@ import { Child, type Launcher, machineMs } from '../../harness/child.js';
 import type { Figure } from '../../harness/row.js';
 import type { Entries } from '../flotilla/entries.js';
 import { TRANSPORTS } from '../flotilla/transport.js';
-import { threadsCpuUs } from '../raft/process-cpu.js';
+import { familyCpuUs, threadsCpuUs } from '../raft/process-cpu.js';
 import { measureOneCall } from '../rpc/one-call.js';
 import type { TlsMaterial } from '../types.js';
-import type { Load } from './node-process.js';
-import { type Direction, HOST, type Hub, type Member } from './stack.js';
+import type { EchoPayload, Load } from './node-process.js';
+import { type Direction, type Extras, HOST, type Hub, type Member } from './stack.js';
 import type { TokenLoad, TokenSchedule } from './tokens.js';
 import { VARIANTS } from './variants.js';
 
@@ -16,6 +16,8 @@ interface Cost {
   /** Of all processes. */
   readonly cpuUs: number;
   readonly clientCpuUs: number;
+  /** Of the front if there is one, and otherwise of the workers with their pools. */
+  readonly servingCpuUs: number;
   /** The full garbage collections of the client and the workers. */
   readonly fullCollections: number;
 }
@@ -33,22 +35,25 @@ export class Deployment {
   private readonly configuration: string;
   private readonly system: string;
   private readonly entries: Entries;
+  private readonly extras: Extras;
   private readonly children: Child[] = [];
   private readonly serverPids: number[] = [];
   private workers: readonly Child[] = [];
   private startedClient: Child | undefined;
+  private front: Child | undefined;
   private hubPort = 0;
   private launcher: Launcher = [];
 
-  constructor(name: string, configuration: string, entries: Entries) {
+  constructor(name: string, configuration: string, entries: Entries, extras: Extras = {}) {
     this.name = name;
     this.configuration = configuration;
     this.system = VARIANTS[configuration]?.of ?? configuration;
     this.entries = entries;
+    this.extras = extras;
   }
 
   private get hasHub(): boolean {
-    return this.system in TRANSPORTS || this.system === 'nats';
+    return this.system in TRANSPORTS || this.system === 'flotilla' || this.system === 'nats';
   }
 
   /** The options of a variant do not reach the one-call process. */
@@ -72,9 +77,19 @@ export class Deployment {
   async start(certificates: CertificateFiles, workers: number, launcher: Launcher = []): Promise<void> {
     this.launcher = launcher;
     const workerPorts: number[] = [];
+    let frontPort = 0;
     const member = async (role: 'director' | 'worker' | 'client', id: string): Promise<Member> => {
       const { tls, files } = await certificates.issue(role, id);
-      return { id, tls, files, hubPort: this.hubPort, workerPorts, entry: this.entries.index };
+      return {
+        ...this.extras,
+        id,
+        tls,
+        files,
+        hubPort: this.hubPort,
+        workerPorts,
+        frontPort,
+        entry: this.entries.index,
+      };
     };
     if (this.hasHub) {
       const hub = await this.spawn('hub').request<Hub>('startHub', await member('director', 'hub'));
@@ -87,6 +102,11 @@ export class Deployment {
     const ports = await Promise.all(this.workers.map(startWorker));
     workerPorts.push(...ports.filter((port) => port !== undefined));
     this.serverPids.push(...this.workers.map(({ pid }) => pid ?? 0));
+    if (this.extras.front !== undefined) {
+      this.front = this.spawn('front');
+      frontPort = await this.front.request('startFront', await member('client', 'front'));
+      this.serverPids.push(this.front.pid ?? 0);
+    }
     this.startedClient = this.spawn('client');
     await this.client.request('startClient', await member('client', 'client'));
   }
@@ -94,6 +114,11 @@ export class Deployment {
   /** Makes the client and each worker keep this many small records alive. */
   async fillHeaps(records: number): Promise<void> {
     await Promise.all([this.client, ...this.workers].map((child) => child.request('fillHeap', records)));
+  }
+
+  /** Rejects unless the echo returns exactly its message. */
+  checkEcho(payload: EchoPayload): Promise<void> {
+    return this.client.request('checkEcho', payload);
   }
 
   run(load: Load, durationMs: number): Promise<MeasuredBurst> {
@@ -159,12 +184,14 @@ export class Deployment {
     const clientPid = this.client.pid ?? 0;
     const collectionsBefore = await this.fullCollections();
     const serversBeforeUs = this.serversCpuUs();
+    const servingBeforeUs = this.servingCpuUs();
     const clientBeforeUs = threadsCpuUs(clientPid);
     await work();
     const cpuOfServersUs = this.serversCpuUs() - serversBeforeUs;
     const clientCpuUs = threadsCpuUs(clientPid) - clientBeforeUs;
+    const servingCpuUs = this.servingCpuUs() - servingBeforeUs;
     const fullCollections = (await this.fullCollections()) - collectionsBefore;
-    return { cpuUs: clientCpuUs + cpuOfServersUs, clientCpuUs, fullCollections };
+    return { cpuUs: clientCpuUs + cpuOfServersUs, clientCpuUs, servingCpuUs, fullCollections };
   }
 
   private async fullCollections(): Promise<number> {
@@ -174,6 +201,11 @@ export class Deployment {
 
   private serversCpuUs(): number {
     return this.serverPids.reduce((sum, pid) => sum + threadsCpuUs(pid), 0);
+  }
+
+  private servingCpuUs(): number {
+    const processes = this.front === undefined ? this.workers : [this.front];
+    return processes.reduce((sum, { pid }) => sum + familyCpuUs(pid ?? 0), 0);
   }
 
   private spawn(id: string): Child {

@@ -23,6 +23,22 @@ export type Order = ReturnType<typeof makeOrder>;
 export const ORDER_ITEMS = { '1KB': 8, '2KB': 20, '10KB': 110, '100KB': 1_110 } as const;
 
 /** The handler of every system. */
-export async function handleOrder(order: Order): Promise<Order> {
+export async function handleOrder<T extends Message = Order>(order: T): Promise<T> {
   return order;
+}
+
+/** An order, or a message of another shape. */
+export interface Message {
+  readonly items: readonly unknown[];
+}
+
+/** Nested records with non-ASCII text and numbers. As JSON, it has about the size of an order with as many items. */
+export function makeNested(orderItems: number): Message {
+  const places = ['Zürich-Höngg', 'São Paulo', '東京都渋谷区', 'Αθήνα', 'Łódź 🚲'];
+  return {
+    items: Array.from({ length: Math.round((orderItems + 3) / 2.7) }, (_, i) => ({
+      station: { name: `${places[i % places.length]} ${i}`, position: { lat: 47.3769 + i / 7, lon: -8.5417 - i } },
+      days: [0, 1].map((day) => ({ day, sky: { text: 'bewölkt, 小雨', celsius: [-3.5 + day, i / 4, null] } })),
+    })),
+  };
 }

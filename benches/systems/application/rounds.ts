@@ -28,7 +28,7 @@ export class Rounds {
   }
 
   /** @param item what the burst's `calls` are, for the names of the metrics */
-  addBurst(burst: MeasuredBurst, item: 'Call' | 'Message' = 'Call'): void {
+  addBurst(burst: Omit<MeasuredBurst, 'servingCpuUs'>, item: 'Call' | 'Message' = 'Call'): void {
     const { calls, elapsedMs, cpuUs, clientCpuUs, fullCollections, answeredPercent, latenciesMs } = burst;
     const cpu = [
       { metric: `cpuUsPer${item}`, value: cpuUs / calls, unit: 'us' },

@@ -31,4 +31,8 @@ export function tokenOf(index: number): Token {
   return { index, text: TEXTS[index % TEXTS.length] as string };
 }
 
+export function* tokensOf(count: number): Generator<Token> {
+  for (let index = 0; index < count; index++) yield tokenOf(index);
+}
+
 const TEXTS = [' The', ' parcel', ' is', ' with', ' your', ' neighbour', ',', ' un', 'opened', '.'];

@@ -23,6 +23,18 @@ export async function ownEntries({ smoke }: BenchOptions, progress: Pick<Progres
   return { index: await packageEntry('index'), client: await packageEntry('client') };
 }
 
+/** The URL of another entry point of the build whose root export has the URL `index`. */
+export function siblingEntry(index: string, name: keyof typeof UNBUNDLED): string {
+  return new URL(index.endsWith('/lib/index.js') ? `${name}.js` : UNBUNDLED[name], index).href;
+}
+
+const UNBUNDLED = {
+  flotilla: 'cli/main.js',
+  http: 'http/index.js',
+  schedule: 'schedule/index.js',
+  tracing: 'tracing/index.js',
+};
+
 /** The package of the checkout that `--baseline` names. */
 export function baselineEntries(dir: string): Entries {
   const entry = (name: string): string => {

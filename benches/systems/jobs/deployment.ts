@@ -1,7 +1,10 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { BenchCertificates } from '../../harness/certificates.js';
 import { Child } from '../../harness/child.js';
+import { LatencyRecorder } from '../../harness/latency.js';
+import type { Figure } from '../../harness/row.js';
 import { startRedis } from '../pool/redis.js';
 import { makeDataDirectory } from '../raft/data-directory.js';
 import { freeLowPorts } from '../raft/free-port.js';
@@ -63,6 +66,16 @@ export class JobDeployment {
       concurrency: SLOTS,
     });
   }
+}
+
+/** Measures the time from a submit to the start of its job. Each of the jobs follows a pause. */
+export async function measureStarts(client: Child, probes: number, pauseMs: number): Promise<Figure[]> {
+  const latencies = new LatencyRecorder();
+  while (latencies.count < probes) {
+    await sleep(pauseMs);
+    latencies.record(await client.request('startLatencyMs'));
+  }
+  return latencies.figures().filter(({ metric }) => ['p50Ms', 'p90Ms', 'maxMs'].includes(metric));
 }
 
 type MemberOf = (role: 'worker' | 'client', id: string) => Promise<object>;

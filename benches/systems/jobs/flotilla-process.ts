@@ -16,13 +16,16 @@ import {
 } from '../../../src/index.js';
 import { type JobClient, type JobQueueStatus, jobs } from '../../../src/jobs/index.js';
 import { machineMs, serveRequests } from '../../harness/child.js';
+import { handleOrder, type Message } from '../application/order.js';
 import { benchTransport } from '../flotilla/transport.js';
 import type { FlotillaMember } from '../pool/flotilla-process.js';
+import { type EchoJobs, runEchoJobs } from './echo-jobs.js';
 
 const define = (concurrency: number) =>
   defineService('bench', {
     empty: unary<number, null>({ concurrency }),
     clock: unary<number, number>({ concurrency }),
+    echo: unary<Message, Message>({ concurrency }),
   });
 /** As for BullMQ. */
 const BULK_JOBS = 250;
@@ -56,7 +59,7 @@ serveRequests({
   },
 
   startWorker: async ({ id, tls, director: join, concurrency }: FlotillaMember) => {
-    const services = [implement(define(concurrency), { empty: () => null, clock: machineMs })];
+    const services = [implement(define(concurrency), { empty: () => null, clock: machineMs, echo: handleOrder })];
     await Worker.start({ id, listen: '127.0.0.1:0', join, tls, transport: benchTransport(), services });
   },
 
@@ -72,6 +75,7 @@ serveRequests({
     }
     await Promise.all(results);
   },
+  echo: (load: EchoJobs) => runEchoJobs(async (order) => (await bench.echo(order)).result(), load),
   startLatencyMs: async () => {
     const submittedMs = machineMs();
     return (await (await bench.clock(0)).result()) - submittedMs;

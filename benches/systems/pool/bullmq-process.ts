@@ -2,6 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Job, Queue, QueueEvents, Worker } from 'bullmq';
 import { machineMs, serveRequests } from '../../harness/child.js';
+import type { Message } from '../application/order.js';
+import { type EchoJobs, runEchoJobs } from '../jobs/echo-jobs.js';
 
 export interface BullMember {
   readonly port: number;
@@ -13,13 +15,14 @@ const BULK_JOBS = 250;
 /** With the default of 10,000, a client that lags would miss results. */
 const EVENTS_MAX = 1_000_000;
 const waiting = new Map<string, (outcome: unknown) => void>();
-let queue: Queue<number>;
+let queue: Queue<unknown>;
 let nextId = 0;
 
 serveRequests({
   startWorker: async ({ port, concurrency }: BullMember) => {
     const options = { connection: { host: '127.0.0.1', port }, concurrency, removeOnComplete: { count: 0 } };
     const run = async ({ name, data }: Job<number>): Promise<number | null> => {
+      if (name === 'echo') return data;
       if (name === 'clock') return machineMs();
       return data === 0 ? null : sleep(data, null);
     };
@@ -42,12 +45,18 @@ serveRequests({
     waiting.clear();
   },
   startLatencyMs: async () => {
-    const jobId = `${process.pid}-${nextId++}`;
     const submittedMs = machineMs();
-    const [startedMs] = await Promise.all([resultOf(jobId), queue.add('clock', 0, { jobId })]);
-    return Number(startedMs) - submittedMs;
+    return Number(await runJob('clock', 0)) - submittedMs;
   },
+  echo: (load: EchoJobs) => runEchoJobs((order) => runJob('echo', order) as Promise<Message>, load),
 });
+
+async function runJob(name: string, data: unknown): Promise<unknown> {
+  const jobId = `${process.pid}-${nextId++}`;
+  const [result] = await Promise.all([resultOf(jobId), queue.add(name, data, { jobId })]);
+  waiting.delete(jobId);
+  return result;
+}
 
 function resultOf(jobId: string): Promise<unknown> {
   return new Promise((resolve, reject) =>

@@ -2,6 +2,7 @@
  * Entry point of Flotilla's client processes in the raft suite. The argument is the process number. Each client is a
  * `ClusterClient` with default options: it finds the leader automatically, and applies each write exactly once.
  */
+import { randomBytes } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import { setTimeout } from 'node:timers/promises';
 import { ClusterClient } from '../../../src/index.js';
@@ -50,7 +51,7 @@ function connect(): Promise<ClusterClient> {
 }
 
 async function measure(job: RaftJob, onMeasuring: () => void): Promise<LoadResult> {
-  const call = operationOf(job);
+  const call = await operationOf(job);
   if (job.clients !== 'separate') return await closedLoop(() => call(shared), { ...job, onMeasuring });
   while (separate.length < job.concurrency) separate.push(await connect());
   const idle = [...separate];
@@ -62,11 +63,14 @@ async function measure(job: RaftJob, onMeasuring: () => void): Promise<LoadResul
   return await closedLoop(callIdle, { ...job, onMeasuring });
 }
 
-function operationOf({ operation }: RaftJob): (client: ClusterClient) => Promise<unknown> {
-  if (operation === 'write') return write;
+async function operationOf({ operation, largeBytes }: RaftJob): Promise<(client: ClusterClient) => Promise<unknown>> {
   if (operation === 'watch') throw new Error('only etcd clients measure watches');
+  const key = largeBytes === undefined ? () => textOf(nextKey()) : () => `large-${number}`;
+  const value = largeBytes === undefined ? VALUE : randomBytes(largeBytes);
+  if (operation === 'write') return ({ metadata }) => metadata.put(key(), value);
+  if (largeBytes !== undefined) await shared.metadata.put(key(), value);
   return async ({ metadata }) => {
-    const entry = await metadata.get(textOf(nextKey()), { consistency: operation });
+    const entry = await metadata.get(key(), { consistency: operation });
     if (entry === undefined) throw new Error('a key of the benchmark does not exist');
   };
 }

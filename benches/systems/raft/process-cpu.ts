@@ -25,6 +25,12 @@ export function threadsCpuUs(pid: number): number {
   return totalNs / 1_000;
 }
 
+/** {@link threadsCpuUs} of a process and its current child processes. */
+export function familyCpuUs(pid: number): number {
+  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').match(/\d+/g) ?? [];
+  return children.reduce((sum, child) => sum + threadsCpuUs(Number(child)), threadsCpuUs(pid));
+}
+
 /** The resident memory of any process, in MiB. `undefined` on systems without `/proc`. */
 export async function residentMiB(pid: number): Promise<number | undefined> {
   const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '');

@@ -29,6 +29,8 @@ export interface RaftJob extends Omit<LoadOptions, 'onMeasuring'> {
   readonly operation: 'write' | 'watch' | ReadKind;
   /** Whether all callers use one client, or each has its own. Default: one client in each client process. */
   readonly clients?: 'one' | 'separate';
+  /** Replaces the small values with one random value of this size for each client process. Not for JetStream. */
+  readonly largeBytes?: number;
 }
 
 export interface RaftSystem {

@@ -3,7 +3,7 @@ import { openBurst } from '../../../benches/harness/burst.js';
 import { findValue } from '../../../benches/harness/row.js';
 import { compareSystems } from '../../../benches/systems/application/comparison.js';
 import { callWithImage, getImage, type ImageCalls, putImage } from '../../../benches/systems/application/images.js';
-import { makeOrder, ORDER_ITEMS } from '../../../benches/systems/application/order.js';
+import { makeNested, makeOrder, ORDER_ITEMS } from '../../../benches/systems/application/order.js';
 import { Rounds } from '../../../benches/systems/application/rounds.js';
 
 describe('the application benchmark', () => {
@@ -26,6 +26,13 @@ describe('the application benchmark', () => {
   it('sends orders of the sizes that it names', () => {
     for (const [size, items] of Object.entries(ORDER_ITEMS)) {
       expect(JSON.stringify(makeOrder(items)).length / Number.parseInt(size, 10)).to.be.within(1_000, 1_100);
+    }
+  });
+
+  it('sends nested messages of about the size of the orders', () => {
+    for (const size of ['1KB', '100KB'] as const) {
+      const sizeBytes = Buffer.byteLength(JSON.stringify(makeNested(ORDER_ITEMS[size])));
+      expect(sizeBytes / Number.parseInt(size, 10)).to.be.within(900, 1_100);
     }
   });
 
