@@ -7,6 +7,7 @@ import { clusterSuite } from './cluster.js';
 import { codecSuite } from './codec.js';
 import { embeddingsSuite } from './embeddings.js';
 import { etcdSuite } from './etcd.js';
+import { featuresSuite } from './features.js';
 import { fleetSuite } from './fleet.js';
 import { gatewaySuite } from './gateway.js';
 import { gossipSuite } from './gossip.js';
@@ -21,7 +22,6 @@ import { quicheSuite } from './quiche.js';
 import { raftSuite } from './raft.js';
 import { resumptionSuite } from './resumption.js';
 import { rpcSuite } from './rpc.js';
-import { runnersSuite } from './runners.js';
 import { scaleSuite } from './scale.js';
 import { snapshotSuite } from './snapshot.js';
 import { transfersSuite } from './transfers.js';
@@ -29,6 +29,7 @@ import { transfersSuite } from './transfers.js';
 /** All suites by their names on the command line. */
 export const SUITES: Readonly<Record<string, Suite>> = {
   application: applicationSuite,
+  features: featuresSuite,
   rpc: rpcSuite,
   cluster: clusterSuite,
   balancing: balancingSuite,
@@ -50,7 +51,6 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   etcd: etcdSuite,
   gossip: gossipSuite,
   codec: codecSuite,
-  runners: runnersSuite,
   scale: scaleSuite,
   fleet: fleetSuite,
   options: optionsSuite,
