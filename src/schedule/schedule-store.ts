@@ -1,4 +1,4 @@
-import { type Clock, linkSignals } from '../base/index.js';
+import { linkSignals } from '../base/index.js';
 import type { Metadata, MetadataLease } from '../metadata/index.js';
 import { decodeState, encodeState, keysOf, type ScheduleState } from './state.js';
 
@@ -14,11 +14,9 @@ export interface ScheduleSnapshot {
 export class ScheduleStore {
   readonly keys: ReturnType<typeof keysOf>;
   private readonly metadata: Metadata;
-  private readonly clock: Clock;
 
   constructor(metadata: Metadata, name: string) {
     this.metadata = metadata;
-    this.clock = metadata.clock;
     this.keys = keysOf(name);
   }
 
@@ -60,7 +58,7 @@ export class ScheduleStore {
 
   /** Waits for a key to change after `revision`. Returns false if the wall clock reaches `untilMs` first. */
   async changed(key: 'state' | 'claim', revision: number, untilMs: number, stop?: AbortSignal): Promise<boolean> {
-    const { clock } = this;
+    const { clock } = this.metadata;
     const due = new AbortController();
     // Timers do not follow the wall clock when it is set or the machine is suspended, so it is checked once a minute.
     const check = (): void => {
