@@ -50,8 +50,8 @@ export class CurrentDirector implements DirectorCaller {
   }
 
   /**
-   * Makes a call that the director passes on to the leader. It is retried after any transient error, unless `idempotent` is
-   * false, and fails with `NO_LEADER` at its timeout. A burst waits here, so that it leaves the director's slots to other calls.
+   * Makes a call to the leader, directly or through another director. It is retried after any transient error, unless `idempotent`
+   * is false, and fails with `NO_LEADER` at its timeout. A burst waits here, so that it leaves the director's slots to other calls.
    *
    * Without `timeoutMs`, an attempt may outlast that time, because a large message needs long on a slow link. It still ends if
    * its director is silent, or the leader commits nothing. Once the call may have been executed, its copies get no such
@@ -59,8 +59,10 @@ export class CurrentDirector implements DirectorCaller {
    */
   async leader(method: MethodRef, input: unknown, given: CallOptions): Promise<unknown> {
     const { timeoutMs = LEADER_WAIT_MS, idempotent = true, context } = given;
+    // Idle workers only poll, so they do not all connect to a new leader together.
+    const onHeaders = method.definition.isLongPoll === true ? undefined : this.directors.route.onHeaders;
     // Without `idempotent`, no call is sent as 0-RTT data.
-    const options = { ...given, timeoutMs, idempotent: false };
+    const options: CallOptions = { ...given, timeoutMs, idempotent: false, onHeaders };
     if (!this.slots.tryAcquire(method.name)) await this.waitForSlot(method.name, timeoutMs, watchSignals(given));
     const attempts = new Attempts(LEADER_RETRY, this.env.clock.nowMs() + timeoutMs);
     const nextCopy = this.copiesOf(method, input);
@@ -114,16 +116,29 @@ export class CurrentDirector implements DirectorCaller {
   /** One attempt of {@link leader}. */
   private attempt(method: MethodRef, send: Send, attempts: Attempts, isIdempotent: boolean): Promise<unknown> {
     const director = this.director();
-    if (method.definition.isLongPoll === true) return this.poll(director, send);
+    if (method.definition.isLongPoll === true) return this.poll(this.directors.route.leaderOrNear, send);
     return isIdempotent ? this.sendMovable(send, attempts) : send(director.channel);
   }
 
-  /** A long poll is late by design, so it ends only when the node has left its director. */
-  private async poll({ name, channel, watches }: KnownDirector, send: Send): Promise<unknown> {
+  /** A long poll is late by design. The registry watch notices a failure of `near`; elsewhere, the route checks the poll once it is due. */
+  private async poll(director: KnownDirector, send: Send): Promise<unknown> {
+    const { name, channel, watches, calls } = director;
+    const { route, near } = this.directors;
     const left = new AbortController();
     const abandon = (why: string): void => left.abort(RpcError.of('CONNECTION_LOST', `left director ${name}: ${why}`));
+    const call = { startedMs: this.env.clock.nowMs() + POLL_MS, isForLeader: true, abandon };
+    const due = director === near ? undefined : this.env.clock.setTimer(POLL_MS, () => route.track(director, call));
     watches.add(abandon);
-    return await send(channel, left.signal).finally(() => watches.delete(abandon));
+    try {
+      return await send(channel, left.signal);
+    } catch (error) {
+      if (director !== near) route.onFailure(director, RpcError.from(error));
+      throw error;
+    } finally {
+      due?.cancel();
+      calls.delete(call);
+      watches.delete(abandon);
+    }
   }
 
   /** When its director is abandoned, the call is sent again immediately, so that all calls move together and in order. */
@@ -292,6 +307,8 @@ const LEADER_RETRY: RetryPolicy = {
 const LEADER_WAIT_MS = 20_000;
 /** A director needs a finite timeout. */
 const ATTEMPT_MS_MAX = 600_000;
+/** How long the leader holds a long poll. */
+const POLL_MS = 2_000;
 const LEADER_CALLS_MAX = 256;
 /** How long a call without `timeoutMs` waits for a director. */
 const WAIT_MS = 60_000;

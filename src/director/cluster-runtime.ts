@@ -511,15 +511,12 @@ export class ClusterRuntime {
 
   private makeJobs(): DirectorJobs {
     const { metadata, guard, registry, liveness, channels, calls, reports } = this;
-    const {
-      runtime: { clock, random, logger },
-      node,
-      access,
-      jobBytesMax: bytesMax,
-      outlier,
-    } = this.deps;
+    const { runtime, node, access, jobBytesMax: bytesMax, outlier } = this.deps;
+    const { clock, random, logger } = runtime;
     const parts = { metadata, guard, registry, liveness, channels, calls, clock, random, logger, outlier };
-    return new DirectorJobs({ ...parts, node, access, bytesMax, reportQueues: (rows) => reports.setJobs(rows) });
+    const addressOf = this.addressText.bind(this);
+    const reportQueues = reports.setJobs.bind(reports);
+    return new DirectorJobs({ ...parts, node, access, bytesMax, addressOf, reportQueues });
   }
 
   private makeBusyWorkers(): BusyWorkers {

@@ -9,6 +9,7 @@ import {
   type CallPeer,
   callOf,
   type Implementation,
+  LEADER_HEADER,
   methodRef,
   type UntypedHandler,
 } from '../rpc/index.js';
@@ -17,6 +18,7 @@ import type { DirectorCalls } from './director-calls.js';
 export interface DirectorJobsDependencies extends BrokerDependencies {
   readonly node: NodeId;
   readonly calls: DirectorCalls;
+  readonly addressOf: (director: NodeId) => string | undefined;
 }
 
 type RequestContext = Pick<CallContext, 'signal'> & Partial<CallContext>;
@@ -63,7 +65,7 @@ export class DirectorJobs {
 
   /** Answers a request, wherever the leader is. */
   async request(request: JobRequest, context?: RequestContext): Promise<unknown> {
-    const { metadata, calls, node } = this.deps;
+    const { metadata, calls, node, addressOf } = this.deps;
     const { leader = node } = metadata.group.leadership;
     if (leader === node) return await this.serve(request, context);
     const { id, role, organizations = [], notAfterMs, fingerprint } = request.peer;
@@ -73,7 +75,9 @@ export class DirectorJobs {
     const { signal, unlink } = linkSignals(term, context?.signal);
     const timeoutMs = context?.remainingMs?.() ?? TIMEOUT_MS;
     try {
-      return await calls.unary(leader, isWork ? FORWARD_WORK : FORWARD, forwarded, { signal, timeoutMs });
+      const reply = await calls.unary(leader, isWork ? FORWARD_WORK : FORWARD, forwarded, { signal, timeoutMs });
+      context?.setHeader?.(LEADER_HEADER, addressOf(leader) ?? '');
+      return reply;
     } catch (error) {
       throw term.aborted ? term.reason : error;
     } finally {

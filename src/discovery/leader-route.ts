@@ -1,5 +1,5 @@
 import { type Clock, processHealth, REASONS, type RpcError, type Timer } from '../base/index.js';
-import { type CallOptions, type MethodRef, unary } from '../rpc/index.js';
+import { type CallOptions, type Headers, LEADER_HEADER, type MethodRef, unary } from '../rpc/index.js';
 import type { DirectorCall, KnownDirector } from './known-director.js';
 
 /** What a route uses of its `Directors`. */
@@ -27,8 +27,8 @@ export class LeaderRoute {
   private leaderName = '';
   /** The highest term for which a director has named a leader. */
   private term = 0;
-  /** Whether the node connects to the leader. That does not pay for jobs, because the leader would get all workers. */
-  private isDirect = false;
+  /** Whether a late or failed call makes the node ask other directors. Jobs do not, or all workers would connect to them together. */
+  private isEager = false;
   /** Takes the reads that another director has rejected, for example at its watch limit. That is no reason to move anything else. */
   private detourName = '';
   private checkTimer: Timer | undefined;
@@ -42,10 +42,14 @@ export class LeaderRoute {
 
   /** The director that receives the next request. */
   get director(): KnownDirector {
+    const first = this.leaderOrNear;
+    return first.isUsable ? first : ([...this.directors.all()].find(({ isUsable }) => isUsable) ?? first);
+  }
+
+  /** The leader while it answers this node, or else the node's usual director. */
+  get leaderOrNear(): KnownDirector {
     const { leader } = this;
-    if (leader?.isUsable === true) return leader;
-    const { near } = this.directors;
-    return near.isUsable ? near : ([...this.directors.all()].find(({ isUsable }) => isUsable) ?? near);
+    return leader?.isUsable === true ? leader : this.directors.near;
   }
 
   /** The director that receives the next watch or stale read. */
@@ -65,21 +69,14 @@ export class LeaderRoute {
     this.scheduleCheck();
   }
 
-  /** Lets the route lead directly to the leader, and asks `director` for it and the others every few seconds. */
+  /** Makes the route eager, and asks `director` for the leader and the others every few seconds. */
   refresh(director: KnownDirector): void {
-    this.isDirect = true;
+    this.isEager = true;
     this.probe(director, REFRESH_MS);
   }
 
-  /** Connects to the leader that a director has named. Requests go there once it has answered. */
-  follow(name: string): void {
-    const leader = this.directors.named(name);
-    if (leader === undefined) return;
-    const isNew = name !== this.leaderName;
-    this.leaderName = name;
-    leader.isSuspected = false;
-    if (!leader.isUsable) this.probe(leader, isNew ? 0 : REFRESH_MS);
-  }
+  /** The option of a request for the leader, with which the node follows the {@link LEADER_HEADER} of the reply. */
+  readonly onHeaders = (headers: Headers): void => this.follow(headers[LEADER_HEADER] ?? '');
 
   /** Call this when a request for the leader has failed at `director`. */
   onFailure(director: KnownDirector, error: RpcError): void {
@@ -87,7 +84,7 @@ export class LeaderRoute {
     // Slowness is no reason to move: another director would pass the calls on to the same leader, which then has them twice.
     if (error.reason === 'DEADLINE' || (error.reason === 'OVERLOADED' && director === this.leader)) return;
     // An overloaded leader rejects the jobs of all workers, whose handshakes with other directors would add to the load.
-    if (!this.isDirect && error.reason !== 'NO_LEADER') return;
+    if (!this.isEager && error.reason !== 'NO_LEADER') return;
     director.isSuspected = true;
     this.askAnother(director);
   }
@@ -115,6 +112,16 @@ export class LeaderRoute {
 
   private get leader(): KnownDirector | undefined {
     return this.directors.named(this.leaderName);
+  }
+
+  /** Connects to the leader that a director has named. Requests go there once it has answered. */
+  private follow(name: string): void {
+    const leader = this.directors.named(name);
+    if (leader === undefined) return;
+    const isNew = name !== this.leaderName;
+    this.leaderName = name;
+    leader.isSuspected = false;
+    if (!leader.isUsable) this.probe(leader, isNew ? 0 : REFRESH_MS);
   }
 
   /** Returns whether the director is gone or about to go, and then searches for another one. */
@@ -146,7 +153,7 @@ export class LeaderRoute {
     this.probe(director, PROBE_PAUSE_MS);
     if (!director.isConnected) director.isLost = true;
     if (director.isLost) this.directors.search();
-    if (director.isSuspected || (this.isDirect && director === this.director)) this.askAnother(director);
+    if (director.isSuspected || (this.isEager && director === this.director)) this.askAnother(director);
   }
 
   private isOverdue({ calls: [oldest] }: { readonly calls: Iterable<DirectorCall> }): boolean {
@@ -226,7 +233,7 @@ export class LeaderRoute {
     const former = this.leader;
     if (former !== undefined && former !== director && former.name !== leader) former.isSuspected = true;
     this.term = term;
-    if (this.isDirect) this.follow(leader);
+    if (this.isEager) this.follow(leader);
     this.moveOverdueCalls();
   }
 }

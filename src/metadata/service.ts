@@ -62,6 +62,4 @@ export const MetadataService = defineService('flotilla.metadata', {
   watchMany: { ...bidiStream<Uint8Array, Uint8Array>({ idempotent: true }), forUsers: true, isWatch: true },
 });
 
-export const LEADER_HEADER = 'flotilla-leader';
-
 export const CONSISTENCIES = ['linearizable', 'lease', 'eventual', 'default'] as const;

@@ -18,6 +18,8 @@ export const JOB_PROGRESS = Symbol.for('flotilla-rpc.jobProgress');
  * reply header, and sends each message as `[message, the input that continues after it]`.
  */
 export const RESUME_HEADER = 'flotilla-resume';
+/** The leader's address, in the reply of a director that has passed a request on. */
+export const LEADER_HEADER = 'flotilla-leader';
 
 /**
  * Sets a reply header. HTTP cannot combine cookies into one value, so an earlier `set-cookie` is kept as `set-cookie:N`, and the

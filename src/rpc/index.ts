@@ -42,7 +42,7 @@ export { checkReply } from './check-reply.js';
 export { type ErrorOf, isDeclaredError, type MethodErrors, withErrors } from './declared-errors.js';
 export { earlierNamesOf } from './earlier-names.js';
 export { fairnessKeyOf, NO_KEY } from './fairness-key.js';
-export { JOB_PROGRESS, RESUME_HEADER, replyHeaderEntries, USER_HEADER } from './headers.js';
+export { JOB_PROGRESS, LEADER_HEADER, RESUME_HEADER, replyHeaderEntries, USER_HEADER } from './headers.js';
 export {
   type ClientInterceptor,
   type ClientInvoke,

@@ -1,8 +1,8 @@
 import { type Clock, isRecord, type NodeId, RpcError } from '../../base/index.js';
 import { type CommandSettle, priorityFromHeaders, type ReplicatedGroup } from '../../raft/index.js';
-import { type CallContext, type Implementation, implement, PendingAnswer } from '../../rpc/index.js';
+import { type CallContext, type Implementation, implement, LEADER_HEADER, PendingAnswer } from '../../rpc/index.js';
 import { consistencyUnder } from '../read-policy.js';
-import { CONSISTENCIES, LEADER_HEADER, type LeaderReply, MetadataService } from '../service.js';
+import { CONSISTENCIES, type LeaderReply, MetadataService } from '../service.js';
 import { CallReader, forClients } from './client-calls.js';
 import { ReplyBudget } from './reply-budget.js';
 import type { RequestGuard } from './request-guard.js';

@@ -66,6 +66,7 @@ describe('the job requests of a client, in virtual time', () => {
   /** Submits 50 jobs in 5 s, which the leader answers after `delayMs`. */
   async function loadOf(role: 'leader' | 'follower', delayMs: number) {
     const { cluster, client, work, run, advance } = await watching(role);
+    await advance(1_000);
     const load = { submits: 0, probes: 0 };
     JobBroker.prototype.handle = async function (...args) {
       load.submits += 1;
@@ -82,18 +83,21 @@ describe('the job requests of a client, in virtual time', () => {
     return { ...load, connections: [...cluster.endpoint(client).connections()].length };
   }
 
-  for (const role of ['follower', 'leader'] as const) {
-    it(`need no further connection or message at a healthy ${role}`, async () => {
-      expect(await loadOf(role, 0)).to.deep.equal({ submits: 50, probes: 0, connections: 1 });
+  for (const [role, connections] of [
+    ['follower', 2],
+    ['leader', 1],
+  ] as const) {
+    it(`need no further message, and no connection but the leader's, at a healthy ${role}`, async () => {
+      expect(await loadOf(role, 0)).to.deep.equal({ submits: 50, probes: 0, connections });
     });
 
     it(`add only one probe per second at a ${role} while the leader is slow`, async () => {
-      expect(await loadOf(role, 3_000)).to.deep.equal({ submits: 50, probes: 8, connections: 1 });
+      expect(await loadOf(role, 3_000)).to.deep.equal({ submits: 50, probes: 8, connections });
     });
   }
 
   it('leave only one connection open after they have returned from a substitute', async () => {
-    const { cluster, client, watched, work, run, advance } = await watching('follower');
+    const { cluster, client, watched, work, run, advance } = await watching('relay');
     cluster.pause(watched);
     await run(work.safe({}));
     cluster.resume(watched);
@@ -102,7 +106,7 @@ describe('the job requests of a client, in virtual time', () => {
   });
 
   it('stay at a paused follower if no other director can be reached', async () => {
-    const { cluster, client, directors, watched, work, run, advance, durationMs } = await watching('follower');
+    const { cluster, client, directors, watched, work, run, advance, durationMs } = await watching('relay');
     for (const { address } of directors.slice(1)) cluster.network.cut(cluster.endpoint(client).address, address);
     cluster.pause(watched);
     const submit = work.safe({});
@@ -112,7 +116,7 @@ describe('the job requests of a client, in virtual time', () => {
   });
 
   it('may have been executed if they fail after a move', async () => {
-    const { cluster, watched, work, run } = await watching('follower');
+    const { cluster, watched, work, run } = await watching('relay');
     JobBroker.prototype.handle = () => Promise.reject(RpcError.of('JOBS_FULL', 'no space'));
     cluster.pause(watched);
     expect(await run(work.safe({}).catch((error: unknown) => error))).to.include({ maybeExecuted: true });

@@ -15,12 +15,12 @@ describe("a client's connections to the directors", () => {
   });
 
   it('do not grow while the leader rejects its jobs as overloaded', async () => {
-    const { cluster, client, watched, work, run, advance } = await watching('follower');
+    const { cluster, client, watched, leader, work, run, advance } = await watching('follower');
     JobBroker.prototype.handle = () => Promise.reject(RpcError.of('OVERLOADED', 'at capacity'));
     const submit = work.once({});
     await advance(2_000);
     const ports = [...cluster.endpoint(client).connections()].map(({ remote }) => remote.port);
-    expect(ports).to.deep.equal([watched.address.port]);
+    expect(ports).to.deep.equal([watched.address.port, leader()!.address.port]);
     JobBroker.prototype.handle = handle;
     await run(submit);
   });

@@ -24,7 +24,7 @@ const DELAYS: Record<string, (setup: Watching, isHeld: boolean) => void> = {
 for (const [delay, hold] of Object.entries(DELAYS)) {
   describe(`job requests through a follower that ${delay}`, () => {
     it('revive no removed job, and repeat no transaction', async () => {
-      const setup = await watching('follower');
+      const setup = await watching('relay');
       const { client, work, direct, run, advance } = setup;
       const operator = direct();
       await run(operator.once({}, { id: 'duplicate' }));
@@ -51,7 +51,7 @@ for (const [delay, hold] of Object.entries(DELAYS)) {
     });
 
     it('revive no job that was removed minutes ago, even if connections outlast the delay', async () => {
-      const setup = await watching('follower', 'watched', { transport: { idleTimeoutMs: '10m' } });
+      const setup = await watching('relay', 'watched', { transport: { idleTimeoutMs: '10m' } });
       const { work, direct, run, advance } = setup;
       const operator = direct();
       hold(setup, true);
@@ -69,7 +69,7 @@ for (const [delay, hold] of Object.entries(DELAYS)) {
     });
 
     it('store nothing after a submit has failed', async () => {
-      const setup = await watching('follower');
+      const setup = await watching('relay');
       const { client, work, direct, run, advance } = setup;
       const operator = direct();
       await run(client.metadata.put('lock', 'held'));
@@ -85,7 +85,7 @@ for (const [delay, hold] of Object.entries(DELAYS)) {
     });
 
     it('undo nothing after the client has repeated them elsewhere', async () => {
-      const setup = await watching('follower');
+      const setup = await watching('relay');
       const { work, direct, run, advance } = setup;
       const operator = direct();
       const [removed, cancelled] = await run(work.once.all(['removed', 'cancelled'].map((id) => ({ input: {}, id }))));
@@ -100,7 +100,7 @@ for (const [delay, hold] of Object.entries(DELAYS)) {
     });
 
     it('undo no later submit or change of settings', async () => {
-      const setup = await watching('follower');
+      const setup = await watching('relay');
       const { work, direct, run, advance } = setup;
       const operator = direct();
       await run(work.once({}, { id: 'again' }));
@@ -126,7 +126,7 @@ for (const [delay, hold] of Object.entries(DELAYS)) {
 
 describe('the submits of one client', () => {
   it('move within 2 s and in their order if its follower dies during a burst', async () => {
-    const { watched, work, kill, run, durationMs } = await watching('follower');
+    const { watched, work, kill, run, durationMs } = await watching('relay');
     // More than a client sends concurrently.
     const ids = Array.from({ length: 400 }, (_, at) => String(at));
     const submits = ids.map((id) => work.once({}, { id }));
@@ -137,10 +137,8 @@ describe('the submits of one client', () => {
   });
 
   it('stay with a substitute that is slower than their own director, until it has answered them', async () => {
-    const { cluster, client, directors, leader, watched, work, run, advance } = await watching('follower');
+    const { cluster, directors, leader, watched, work, run, advance } = await watching('relay');
     const substitute = directors.find((director) => director !== watched && director !== leader())!;
-    // The leader cannot be the substitute.
-    cluster.network.cut(cluster.endpoint(client).address, leader()!.address);
     cluster.pause(watched);
     const moved = work.once({}, { id: 'moved' });
     await run(moved);
@@ -158,7 +156,7 @@ describe('the submits of one client', () => {
 
   for (const pauseMs of [500, 2_000]) {
     it(`are stored in their order while its follower pauses for ${pauseMs} ms`, async () => {
-      const { cluster, watched, work, run, advance } = await watching('follower');
+      const { cluster, watched, work, run, advance } = await watching('relay');
       cluster.clock.setTimer(100, () => cluster.pause(watched));
       cluster.clock.setTimer(100 + pauseMs, () => cluster.resume(watched));
       const submits: Promise<{ readonly id: string }>[] = [];
@@ -181,7 +179,7 @@ describe('a request that is sent again', () => {
   });
 
   it('stores its job if the duplicate that its first copy has found is gone', async () => {
-    const { watched, work, direct, kill, run, advance } = await watching('follower');
+    const { watched, work, direct, kill, run, advance } = await watching('relay');
     const operator = direct();
     await run(operator.once({}, { id: 'x' }));
     JobBroker.prototype.handle = function (...args) {
@@ -242,6 +240,7 @@ describe('a request that is sent again', () => {
     const polled = directors.find((director) => director.id === id)!;
     const other = directors.find((director) => director !== polled)!;
     await lead(other);
+    cluster.network.cut(worker.address, other.address);
     const job = await run(
       jobs(cluster.client('c2', directors.indexOf(other) + 1))
         .service(Video)

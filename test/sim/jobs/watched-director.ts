@@ -2,16 +2,20 @@ import type { Director, Options } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
 import { jobCluster, Work } from './job-cluster.js';
 
-/** Three directors. The client `c1` receives the registry from `watched`, which has the given role. */
-export async function watching(role: 'leader' | 'follower', seed = 'watched', options: Options = {}) {
+/**
+ * Three directors. The client `c1` receives the registry from `watched`, which has the given role. A relay is a follower that
+ * passes on all its requests, because the client cannot reach the leader.
+ */
+export async function watching(role: 'leader' | 'follower' | 'relay', seed = 'watched', options: Options = {}) {
   const setup = await jobCluster(seed, 3, options);
-  const { cluster, directors, operator, work, leader, run, advance } = setup;
+  const { cluster, directors, client, operator, work, leader, run, advance } = setup;
   const [watched, ...others] = directors as [Director, Director, Director];
   const lead = async (director: Director): Promise<void> => {
     if (leader() !== director) await run(operator.admin.transferLeadership(director.id));
     await advance(300);
   };
   await lead(role === 'leader' ? watched : others[0]);
+  if (role === 'relay') cluster.network.cut(cluster.endpoint(client).address, others[0].address);
   await run(work.safe({}, { delayMs: 1e9 }));
   /** Cuts a director off from the other directors, or reconnects it. */
   const setLinks = (change: 'cut' | 'heal', director = watched): void => {

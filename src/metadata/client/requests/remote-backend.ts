@@ -1,11 +1,11 @@
 import { type Clock, eitherSignal, type Logger, RpcError } from '../../../base/index.js';
 import type { Directors, KnownDirector, LeaderRoute } from '../../../discovery/index.js';
 import { callOptionsFor, type WritePriority } from '../../../raft/index.js';
-import { type Headers, LANE_PAYLOAD_MAX, type MethodRef, methodRef } from '../../../rpc/index.js';
+import { LANE_PAYLOAD_MAX, type MethodRef, methodRef } from '../../../rpc/index.js';
 import type { AttemptSettle, MetadataBackend, MetadataWatchRequest, SharedPut } from '../../backend.js';
 import type { WatchMessage } from '../../protocol/watch-codec.js';
 import type { AskedConsistency } from '../../read-policy.js';
-import { CONSISTENCIES, LEADER_HEADER, MetadataService } from '../../service.js';
+import { CONSISTENCIES, MetadataService } from '../../service.js';
 import { RemoteWatches } from '../watches/remote-watches.js';
 import { CommandBatcher } from './command-batcher.js';
 import { DirectorAttempt } from './director-attempt.js';
@@ -15,10 +15,6 @@ export class RemoteBackend implements MetadataBackend {
   private readonly directors: Directors;
   private readonly route: LeaderRoute;
   private readonly clock: Clock;
-  private readonly onHeaders = (headers: Headers): void => {
-    const leader = headers[LEADER_HEADER];
-    if (leader !== undefined) this.route.follow(leader);
-  };
   private readonly ended = new AbortController();
   private readonly batchers: Readonly<Record<WritePriority, CommandBatcher>>;
   private readonly watches: RemoteWatches;
@@ -125,7 +121,7 @@ export class RemoteBackend implements MetadataBackend {
     const isReadAtFollower = attempt.isRead && isForLeader && !this.route.leads(director);
     if (isReadAtFollower || input.length > LANE_PAYLOAD_MAX) attempt.transfer = new AbortController();
     const ownerSignal = eitherSignal(settle.signal, attempt.transfer?.signal);
-    const options = { timeoutMs, ownerSignal, onHeaders: this.onHeaders, ...callOptionsFor(priority) };
+    const options = { timeoutMs, ownerSignal, onHeaders: this.route.onHeaders, ...callOptionsFor(priority) };
     director.channel.begin(method, input, options, attempt);
     this.route.refresh(director);
   }
