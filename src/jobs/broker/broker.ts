@@ -1,7 +1,7 @@
 import { RpcError, type Timer } from '../../base/index.js';
 import { type Metric, single } from '../../observability/index.js';
 import type { CallPeer, Headers } from '../../rpc/index.js';
-import { areNewIn, type JobRequest, type SubmitReply, toSubmitter } from '../protocol/messages.js';
+import { type JobRequest, toSubmitter } from '../protocol/messages.js';
 import type { JobObstacles, UnservedJobs } from '../protocol/obstacles.js';
 import { ADMINISTER } from '../protocol/permissions.js';
 import { hasEnded, JOB_STATES, type JobState } from '../protocol/status.js';
@@ -119,13 +119,13 @@ export class JobBroker {
       this.submissions.staged.add(request.input, peer);
       return {};
     }
+    const { proposals } = this.table.journal;
     const answer = this.answer(request, peer, headers, signal);
     // Before the first await, so that a new job and its claim share one write.
     this.dispatch();
     const reply = await answer;
     this.dispatch();
-    const hasWritten = operation === 'submit' && areNewIn(reply as SubmitReply).includes(true);
-    await (hasWritten ? this.table.journal.flushed() : this.table.journal.confirmed());
+    await this.table.journal.confirmed(proposals);
     return reply;
   }
 

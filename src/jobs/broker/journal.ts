@@ -35,6 +35,10 @@ export class Journal {
   restoredRevision = 0;
   /** Set while the store accepts only deletions, according to the last {@link probe}. */
   outOfSpace: RpcError | undefined;
+  /** The number of transactions that have been proposed. */
+  proposals = 0;
+  /** The latest of them that is committed. */
+  private committed = 0;
   private readonly store: MetadataStore;
   private readonly clock: Clock;
   private readonly ending: AbortController;
@@ -125,9 +129,12 @@ export class Journal {
   /**
    * Like {@link flushed}, and confirms that no other broker has taken over. Suppose that this leader is cut off, and its
    * successor accepts a job. Without the check, this one would tell the submitter that there is no such job.
+   *
+   * @param since {@link proposals} when the request arrived. Transactions are fenced, so any later one is a confirmation too.
    */
-  async confirmed(): Promise<void> {
-    await Promise.all([this.flushed(), this.store.group.readBarrier('linearizable')]);
+  async confirmed(since = this.proposals): Promise<void> {
+    await this.flushed();
+    if (this.committed <= since) await this.store.group.readBarrier('linearizable');
     this.checkFence();
   }
 
@@ -140,13 +147,15 @@ export class Journal {
   async commit(thenOps: readonly TxnStep[], conditions: readonly Comparison[] = []): Promise<boolean> {
     const fence = { target: 'modRevision', key: JOB_KEYS.leader, operator: '=', operand: this.epoch } as const;
     const command = { type: 'txn', compare: [fence, ...conditions], thenOps, elseOps: [] } as const;
+    const proposal = ++this.proposals;
     const { answer } = decodeReply(
       await this.propose(encodeRequest({ command, origin: 'cluster', session: undefined })),
     );
     if (answer.type === 'error') throw RpcError.of(answer.reason, answer.message);
-    if (answer.type === 'txn' && answer.succeeded) return true;
-    this.checkFence();
-    return false;
+    const hasSucceeded = answer.type === 'txn' && answer.succeeded;
+    if (hasSucceeded) this.committed = proposal;
+    else this.checkFence();
+    return hasSucceeded;
   }
 
   /** Uses the priority of users' writes, so that leases and registrations overtake it. */

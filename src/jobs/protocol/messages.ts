@@ -123,10 +123,6 @@ export type SubmitReply =
       readonly otherHeaders?: readonly (AskedWith | null)[] | undefined;
     };
 
-export function areNewIn(reply: SubmitReply): readonly boolean[] {
-  return 'areNew' in reply ? reply.areNew : reply;
-}
-
 /** The attempt that submits children. */
 export interface ParentRef extends JobRef {
   readonly token: string;

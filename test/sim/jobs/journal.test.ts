@@ -1,5 +1,19 @@
 import { expect } from 'chai';
-import { itemsOf, jobCluster } from './job-cluster.js';
+import type { Director } from '../../../src/index.js';
+import { jobs } from '../../../src/jobs/index.js';
+import { itemsOf, jobCluster, Work } from './job-cluster.js';
+
+/** Counts how often a director asks the majority whether it still leads. */
+function countBarriers(director: Director): { readonly count: number } {
+  const barriers = { count: 0 };
+  const group = director.group(0);
+  const readBarrier = group.readBarrier.bind(group);
+  group.readBarrier = (consistency, options) => {
+    if (consistency === 'linearizable') barriers.count += 1;
+    return readBarrier(consistency, options);
+  };
+  return barriers;
+}
 
 describe('the leader', () => {
   it('stores every job of a submit that needs several rounds of transactions', async () => {
@@ -31,5 +45,31 @@ describe('the leader', () => {
     expect(isAnswered).to.equal(false);
     confirmation.resolve();
     expect(await run(status)).to.equal(undefined);
+  });
+
+  it('asks for no confirmation after a write that it has proposed during the request', async () => {
+    const { work, start, run, leader } = await jobCluster('journal', 3);
+    start();
+    await run((await run(work.once({}))).result());
+    const barriers = countBarriers(leader()!);
+    await run((await run(work.once({ ms: 100 }))).result());
+    expect(barriers.count).to.equal(0);
+  });
+
+  it('asks for a confirmation after a write that it has proposed before the request', async () => {
+    const { cluster, directors, work, run, advance, leader } = await jobCluster('journal', 3);
+    await cluster.until(() => leader() !== undefined);
+    const direct = jobs(cluster.client('c2', directors.indexOf(leader()!) + 1)).service(Work);
+    await run(Promise.all([work.once({}), direct.once({})]));
+    const followers = directors.filter((director) => director !== leader());
+    const barriers = countBarriers(leader()!);
+    for (const follower of followers) cluster.pause(follower);
+    const submit = direct.once({});
+    await advance(20);
+    const status = direct.once.get('missing').status();
+    await advance(20);
+    for (const follower of followers) cluster.resume(follower);
+    await run(Promise.all([submit, status]));
+    expect(barriers.count).to.equal(1);
   });
 });
