@@ -113,7 +113,8 @@ export class JobBroker {
           ? this.workers.take(request.input, peer)
           : this.workers.report(request.input, peer);
       this.dispatch();
-      return await reply;
+      // An ended broker answers the polls that it holds, and must not renew their claims.
+      return await reply.finally(() => this.ended.throwIfAborted());
     }
     if (request.operation === 'stage') {
       this.submissions.staged.add(request.input, peer);

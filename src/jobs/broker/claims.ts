@@ -96,6 +96,8 @@ export class Claims {
         this.onSendable(claim.link);
       }
     };
+    // The ping of a quiet worker carries no claim, so it need not wait for the commit.
+    for (const { link } of claims) if (link.polls.isQuiet(this.deps.clock.nowMs())) link.answer?.();
     // After a failure, the next broker decides.
     this.table.journal.flushed().then(send, () => undefined);
   }

@@ -60,7 +60,8 @@ export class WorkerRequests {
     const lost = revoked.filter((token) => !link.claims.has(token));
     // Suppose that the worker stopped an attempt for a cancellation whose commit then fails. The next leader would
     // interrupt a job that nobody has cancelled. New attempts do not wait for the others, which have mostly been reported.
-    const needsCommit = lost.length < revoked.length || link.outbox.size === 0;
+    const isPing = revoked.length === 0 && link.polls.isQuiet(this.deps.clock.nowMs());
+    const needsCommit = lost.length < revoked.length || (link.outbox.size === 0 && !isPing);
     // The reply renews the worker's claims, so it leaves the cancellations to a later one if the log is slow.
     const stop = needsCommit && !(await waitAtMost(this.deps.clock, HOLD_MS, journal.flushed())) ? lost : revoked;
     // The worker has given up this request and sent the next, so it would never receive the attempts.

@@ -1,5 +1,7 @@
 import { expect } from 'chai';
+import { JobBroker } from '../../../src/jobs/broker/index.js';
 import { WorkerRequests } from '../../../src/jobs/broker/worker-requests.js';
+import type { JobRequest } from '../../../src/jobs/protocol/index.js';
 import { around } from '../queue/mutants.js';
 import { itemsOf, jobCluster, outcomesOf } from './job-cluster.js';
 
@@ -88,9 +90,38 @@ describe('jobs for a worker that has been quiet', () => {
     // One poll follows the reply that contains the job.
     expect(await pollsUntilStart()).to.equal(1);
     await cluster.until(() => runs[0]!.hasEnded);
+    // Its report is on the way.
+    await advance(10);
     expect(await pollsUntilStart()).to.equal(1);
     await advance(600);
     expect(await pollsUntilStart()).to.equal(2);
+  });
+
+  it('cost that poll during the commit of their claim, and start only after it', async () => {
+    const { cluster, directors, leader, work, run, runs, advance } = await warmCluster(1, 3);
+    await advance(2_600);
+    const followers = directors.filter((director) => director !== leader());
+    for (const follower of followers) cluster.pause(follower);
+    const submit = work.once({});
+    expect(await countPolls(() => advance(100))).to.equal(1);
+    expect(runs).to.have.length(0);
+    for (const follower of followers) cluster.resume(follower);
+    await run((await run(submit)).result());
+    expect(runs).to.have.length(1);
+  });
+
+  it('are not renewed by a leader that is deposed while it holds the poll', async () => {
+    const { directors, operator, leader, run, advance } = await warmCluster(1, 3);
+    await advance(100);
+    const outcomes: Promise<string>[] = [];
+    const restore = around(JobBroker, 'handle', (_broker, proceed, { operation }: JobRequest) => {
+      const reply = proceed() as Promise<unknown>;
+      if (operation === 'take') outcomes.push(reply.then(String, ({ reason }) => reason));
+      return reply;
+    });
+    await advance(2_600).finally(restore);
+    await run(operator.admin.transferLeadership(directors.find((director) => director !== leader())!.id));
+    expect(await run(outcomes.at(-1)!)).to.equal('NO_LEADER');
   });
 
   it('cost nothing while there are none', async () => {
