@@ -148,7 +148,7 @@ describeAdapters('durable jobs through the gateway', (site) => {
 
   it('rejects bad requests, and stores nothing', async () => {
     const to = `${open}/absent/makeReport`;
-    const stored = () => jobs(site.client).method('absent.makeReport').list();
+    const stored = async () => (await jobs(site.client).method('absent.makeReport').list()).map(({ id }) => id);
     const before = await stored();
     expect((await post(to, '{}', { ...ASYNC, 'idempotency-key': '17' })).status).to.equal(400);
     expect((await post(to, '{', ASYNC)).status).to.equal(400);
