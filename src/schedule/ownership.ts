@@ -1,17 +1,45 @@
 import { hashId } from '../base/index.js';
-import type { ClusterClient } from '../client/index.js';
-import type { ScheduleState } from './state.js';
+import type { Metadata, MetadataLease } from '../metadata/index.js';
+import type { ScheduleDefinition } from './definition.js';
+import type { ScheduleSnapshot } from './schedule-store.js';
+import { keysOf } from './state.js';
 
 /**
- * Counts the ready workers from the owner of schedule `name` to worker `id`, in an order that differs for each schedule: 1 for the
- * standby. The owner is the worker that claimed the last occurrence, which proves that it has the timetable and the permissions.
- * Returns 0 for the owner, without a ready owner, and for workers ahead of it, which compete and so spread the schedules.
+ * A worker's part in deciding who competes for a frequent schedule. Each owner has a leased key, and a worker is an owner unless
+ * two keys sort before its own. With two owners, one crash delays no run. The order differs for each schedule, which spreads them.
  */
-export function placeOf(id: string, name: string, state: ScheduleState, client: ClusterClient): number {
-  if (state.lastRun?.scheduledAtMs !== state.settledUntilMs || state.earlier !== undefined) return 0;
-  const rankOf = (worker: string): number => hashId(`${name} ${worker}`);
-  const ready = client.workers().filter((worker) => worker.state === 'active' && worker.unready === undefined);
-  const ranks = ready.map((worker) => rankOf(worker.id));
-  const [ownerRank, ownRank] = [rankOf(state.lastRun.worker), rankOf(id)];
-  return ranks.includes(ownerRank) ? ranks.filter((rank) => rank >= ownerRank && rank < ownRank).length : 0;
+export class Ownership {
+  private readonly schedule: ScheduleDefinition;
+  private readonly key: string;
+  private lease: MetadataLease | undefined;
+
+  constructor(schedule: ScheduleDefinition, workerId: string) {
+    this.schedule = schedule;
+    const rank = hashId(`${schedule.name} ${workerId}`).toString(16).padStart(8, '0');
+    this.key = `${keysOf(schedule.name).owners}${rank}-${workerId}`;
+  }
+
+  /** Makes this worker an owner and returns true. If there are enough owners, it waits until one has left and returns false. */
+  async acquire(metadata: Metadata, { owners, revision }: ScheduleSnapshot, signal: AbortSignal): Promise<boolean> {
+    const ahead = owners.filter((key) => key < this.key).slice(0, OWNERS);
+    if (ahead.length === OWNERS) {
+      this.release();
+      const options = { fromRevision: revision + 1, signal, waitForRoom: true };
+      const changes = metadata.watch({ prefix: keysOf(this.schedule.name).owners }, options);
+      for await (const { key } of changes) if (ahead.includes(key)) break;
+      return false;
+    }
+    if (this.lease?.isHeld === true && owners.includes(this.key)) return true;
+    if (this.lease?.isHeld !== true) this.lease = await metadata.lease(this.schedule.leaseMs);
+    await metadata.put(this.key, '', { lease: this.lease, signal });
+    return true;
+  }
+
+  /** A lease that cannot be revoked expires. */
+  release(): void {
+    this.lease?.revoke().catch(() => undefined);
+    this.lease = undefined;
+  }
 }
+
+const OWNERS = 2;

@@ -24,11 +24,8 @@ export interface Transition {
   readonly skipped?: Skipped | undefined;
 }
 
-/** A transition, or the time until which to wait. */
-type Plan = Transition | number;
-
-/** Decides the next step for a schedule that no worker is running. It leaves a due occurrence to other workers for `lagMs`. */
-export function planNext(state: ScheduleState, policy: OccurrencePolicy, nowMs: number, lagMs: number): Plan {
+/** Decides the next step for a schedule that no worker is running: a transition, or the time until which to wait. */
+export function planNext(state: ScheduleState, policy: OccurrencePolicy, nowMs: number): Transition | number {
   const { lastRun, requestedAtMs } = state;
   if (lastRun?.outcome === 'running')
     return { state: lostClaim(state), skipped: skippedByInterruption(lastRun, policy) };
@@ -39,13 +36,13 @@ export function planNext(state: ScheduleState, policy: OccurrencePolicy, nowMs: 
   if (requestedAtMs !== undefined) {
     return { state: { ...state, requestedAtMs: undefined }, run: { scheduledAtMs: requestedAtMs, attempt: 1 } };
   }
-  return planReturned(state, policy, nowMs) ?? planOccurrence(state, policy, nowMs, lagMs);
+  return planReturned(state, policy, nowMs) ?? planOccurrence(state, policy, nowMs);
 }
 
-function planOccurrence(state: ScheduleState, policy: OccurrencePolicy, nowMs: number, lagMs: number): Plan {
+function planOccurrence(state: ScheduleState, policy: OccurrencePolicy, nowMs: number): Transition | number {
   const timetable = joinTimetables(state.earlier, policy.timetable);
   const firstMs = timetable.next(state.settledUntilMs) ?? Number.POSITIVE_INFINITY;
-  if (firstMs + lagMs > nowMs) return firstMs + lagMs;
+  if (firstMs > nowMs) return firstMs;
   const dueMs = policy.missed === 'all' ? firstMs : latestOccurrence(timetable, firstMs, nowMs);
   const isLate = nowMs - dueMs > policy.graceMs || dueMs < (state.lastRun?.endedAtMs ?? 0);
   const isSkipped = policy.missed === 'skip' && isLate;

@@ -1,4 +1,4 @@
-import { Backoff, hashId, isTransient, linkSignals, messageOf, pause, RpcError } from '../base/index.js';
+import { Backoff, isTransient, linkSignals, messageOf, pause, RpcError } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
 import type { MetadataLease } from '../metadata/index.js';
 import type { Metric } from '../observability/index.js';
@@ -6,7 +6,7 @@ import { RootContext } from '../rpc/index.js';
 import { type Attachment, grantCommand, type WorkerHost } from '../worker/index.js';
 import type { ScheduleDefinition } from './definition.js';
 import { execute } from './execute.js';
-import { placeOf } from './ownership.js';
+import { Ownership } from './ownership.js';
 import {
   isSameRun,
   planNext,
@@ -30,12 +30,13 @@ interface Step {
 }
 
 /**
- * Runs a schedule on one worker. It watches the schedule's state until an occurrence is due, and claims it with a compare-and-swap.
- * Only that claim excludes a second run. Ownership ({@link placeOf}) decides who tries first, and who need not watch.
+ * Runs a schedule on one worker. It watches the schedule's state until an occurrence is due, and competes for it with a
+ * compare-and-swap. Only that claim excludes a second run; {@link Ownership} limits how many workers compete.
  */
 export class ScheduleRunner implements Attachment {
   private readonly schedule: ScheduleDefinition;
   private readonly host: WorkerHost;
+  private readonly ownership: Ownership;
   /** Ends the competition for occurrences. */
   private readonly stopping = new AbortController();
   /** Ends the current run. */
@@ -49,12 +50,13 @@ export class ScheduleRunner implements Attachment {
   constructor(schedule: ScheduleDefinition, host: WorkerHost) {
     this.schedule = schedule;
     this.host = host;
+    this.ownership = new Ownership(schedule, host.id);
   }
 
   start(): void {
     const { name, warning } = this.schedule;
     if (warning !== undefined) this.host.logger.warn({ job: name }, warning);
-    this.loop = this.runLoop();
+    this.loop = this.runLoop().finally(() => this.ownership.release());
   }
 
   metrics(): readonly Metric[] {
@@ -89,6 +91,10 @@ export class ScheduleRunner implements Attachment {
     this.aborting.abort(RpcError.of('DRAINING', `worker ${this.host.id} shut down`));
   }
 
+  private get isUnready(): boolean {
+    return this.host.unready() !== undefined;
+  }
+
   private async runLoop(): Promise<void> {
     const backoff = new Backoff(this.host, BACKOFF);
     const { signal } = this.stopping;
@@ -98,8 +104,10 @@ export class ScheduleRunner implements Attachment {
         backoff.reset();
       } catch (thrown) {
         if (signal.aborted) return;
+        const error = RpcError.from(thrown);
         // The next step reads the state again, which is all that a lost watch requires.
-        const isWatchLost = RpcError.from(thrown).reason === 'KV_COMPACTED';
+        const isWatchLost = error.reason === 'KV_COMPACTED';
+        if (!isWatchLost && !isTransient(error, { DEADLINE: true })) this.ownership.release();
         if (!isWatchLost && backoff.failures % FAILURES_PER_WARNING === 0) this.warn(thrown);
         await backoff.wait(signal);
       }
@@ -119,52 +127,38 @@ export class ScheduleRunner implements Attachment {
     if (clusterId !== undefined && (state?.clusterId ?? clusterId) !== clusterId) this.isStarting = true;
     // A worker that starts with the timetable that was last replaced may be an old one that restarts during a deploy.
     const isNewer = state?.replaced === schedule.timetable.text ? state.isFallback === true : this.isStarting;
-    if (state === undefined || (!isCurrent && isNewer)) return await this.announce(step, nowMs);
+    if (state === undefined || (!isCurrent && isNewer)) {
+      return await this.announce(step, nowMs);
+    }
     this.isStarting = false;
     if (isCurrent && clusterId !== undefined && state.clusterId !== clusterId) {
       await this.commit(step, planTakeover(state, schedule, clusterId, nowMs));
       return;
     }
-    const place = (): number => placeOf(host.id, schedule.name, state, client);
-    if (isCurrent && place() > 1 && (await this.sleep(client, state, place))) return;
+    const isFrequent = (schedule.timetable.next(nowMs) ?? Number.POSITIVE_INFINITY) - nowMs <= FREQUENT_MS;
+    if (!isFrequent || !isCurrent || this.isUnready) this.ownership.release();
+    else if (!(await this.ownership.acquire(client.metadata, snapshot, this.stopping.signal)))
+      return await this.stagger();
     if (snapshot.isClaimed) return await this.wait(step, 'claim', Number.POSITIVE_INFINITY);
     if (!isCurrent) return await this.standBy(step, state, nowMs);
     if (state.probedAtMs !== undefined) {
       await store.replace(snapshot, { ...state, probedAtMs: undefined });
       return;
     }
-    // The owner's head start includes the delay of the last run, so that slowness adds no competitors.
-    const lateMs = (state.lastRun?.startedAtMs ?? 0) - state.settledUntilMs;
-    const headStartMs = Math.min(HEAD_START_MS + lateMs, schedule.graceMs / 2, schedule.leaseMs / 2);
-    const plan = planNext(state, schedule, nowMs, place() === 0 ? 0 : headStartMs);
+    const plan = planNext(state, schedule, nowMs);
     if (typeof plan === 'number') await this.wait(step, 'state', plan);
-    else if (host.unready() !== undefined) await this.wait(step, 'state', nowMs + UNREADY_RECHECK_MS);
+    else if (this.isUnready) await this.wait(step, 'state', nowMs + UNREADY_RECHECK_MS);
     else if (plan.run === undefined) await this.commit(step, plan);
     else await this.claim(step, state, plan, plan.run);
   }
 
   private async wait({ store, snapshot }: Step, key: 'state' | 'claim', untilMs: number): Promise<void> {
-    const { signal } = this.stopping;
-    await store.changed(key, snapshot.revision, untilMs, signal);
-    await pause(this.host.clock, this.host.random.int(STAGGER_MS), signal);
+    await store.changed(key, snapshot.revision, untilMs, this.stopping.signal);
+    await this.stagger();
   }
 
-  /**
-   * Sleeps without a watch while the owner and its standby are ready. It wakes before the last claim or a probe can expire, so it
-   * delays neither a failover nor an answer. Returns false without sleeping if that claim is too old.
-   */
-  private async sleep({ registry }: ClusterClient, { lastRun }: ScheduleState, place: () => number): Promise<boolean> {
-    const { clock, id } = this.host;
-    const ageMs = Math.max(0, clock.wallMs() - (lastRun?.startedAtMs ?? 0));
-    // A worker checks all its schedules at the same time, so that their reads share packets.
-    const checkInMs = SLEEP_MS_MAX - ((clock.wallMs() + hashId(id)) % SLEEP_MS_MAX);
-    const leftMs = Math.min(checkInMs, Math.min(this.schedule.leaseMs, PROBE_MS) - ageMs);
-    if (leftMs <= 0) return false;
-    const changes = registry.watch({ signal: this.stopping.signal });
-    const timer = clock.setTimer(leftMs, () => void changes.return(), { unref: true });
-    for await (const { type } of changes) if (type !== 'added' && place() <= 1) break;
-    timer.cancel();
-    return true;
+  private async stagger(): Promise<void> {
+    await pause(this.host.clock, this.host.random.int(STAGGER_MS), this.stopping.signal);
   }
 
   private async announce({ store, snapshot }: Step, fromMs: number, isFallback?: true): Promise<void> {
@@ -226,8 +220,7 @@ export class ScheduleRunner implements Attachment {
       });
       if (token === undefined) return;
       lease.holdKey(step.store.keys.claim, token);
-      const mayStart = lease.isHeld && !this.stopping.signal.aborted && host.unready() === undefined;
-      if (mayStart) await this.run(step, run, lease, token);
+      if (lease.isHeld && !this.stopping.signal.aborted && !this.isUnready) await this.run(step, run, lease, token);
       else await giveBack();
     } finally {
       // A lease that cannot be revoked expires.
@@ -305,9 +298,9 @@ export class ScheduleRunner implements Attachment {
 
 /** Workers wake at slightly different times, so that most of them find the claim and write nothing. */
 const STAGGER_MS = 50;
+/** For rarer occurrences, the leases of owners would cost more than the competition of all workers. */
+const FREQUENT_MS = 60_000;
 /** How often an unready worker reconsiders an occurrence that no other worker has claimed. */
 const UNREADY_RECHECK_MS = 1_000;
 const BACKOFF = { baseMs: 100, maxMs: 2_000 };
 const FAILURES_PER_WARNING = 40;
-const HEAD_START_MS = 250;
-const SLEEP_MS_MAX = 9_000;

@@ -1,4 +1,4 @@
-import { linkSignals } from '../base/index.js';
+import { type Clock, linkSignals } from '../base/index.js';
 import type { Metadata, MetadataLease } from '../metadata/index.js';
 import { decodeState, encodeState, keysOf, type ScheduleState } from './state.js';
 
@@ -7,6 +7,8 @@ export interface ScheduleSnapshot {
   readonly state: ScheduleState | undefined;
   readonly modRevision: number;
   readonly isClaimed: boolean;
+  /** The keys of its owners, in ascending order. */
+  readonly owners: readonly string[];
   readonly revision: number;
 }
 
@@ -14,9 +16,11 @@ export interface ScheduleSnapshot {
 export class ScheduleStore {
   readonly keys: ReturnType<typeof keysOf>;
   private readonly metadata: Metadata;
+  private readonly clock: Clock;
 
   constructor(metadata: Metadata, name: string) {
     this.metadata = metadata;
+    this.clock = metadata.clock;
     this.keys = keysOf(name);
   }
 
@@ -25,7 +29,8 @@ export class ScheduleStore {
     const { items, revision } = await metadata.range({ prefix: keys.prefix }, { consistency: 'linearizable', signal });
     const entry = items.find(({ key }) => key === keys.state);
     const isClaimed = items.some(({ key }) => key === keys.claim);
-    return { state: entry && decodeState(entry), modRevision: entry?.modRevision ?? 0, isClaimed, revision };
+    const owners = items.map(({ key }) => key).filter((key) => key.startsWith(keys.owners));
+    return { state: entry && decodeState(entry), modRevision: entry?.modRevision ?? 0, isClaimed, owners, revision };
   }
 
   /**
@@ -58,7 +63,7 @@ export class ScheduleStore {
 
   /** Waits for a key to change after `revision`. Returns false if the wall clock reaches `untilMs` first. */
   async changed(key: 'state' | 'claim', revision: number, untilMs: number, stop?: AbortSignal): Promise<boolean> {
-    const { clock } = this.metadata;
+    const { clock } = this;
     const due = new AbortController();
     // Timers do not follow the wall clock when it is set or the machine is suspended, so it is checked once a minute.
     const check = (): void => {

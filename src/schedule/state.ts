@@ -1,7 +1,7 @@
 /**
  * A schedule's records in the key-value store. `flotilla/schedules/NAME/state` is its {@link ScheduleState} as JSON.
  * `flotilla/schedules/NAME/claim` exists, under a lease, while a worker runs the schedule. One transaction writes both, so a
- * run that has not ended and has no claim was interrupted.
+ * run that has not ended and has no claim was interrupted. Each owner has an empty, leased key `flotilla/schedules/NAME/worker-RANK-ID`.
  */
 import { isRecord, RpcError, unsupportedFormat } from '../base/index.js';
 import type { Metadata, MetadataEntry } from '../metadata/index.js';
@@ -65,9 +65,9 @@ export interface ScheduleState extends Omit<ScheduleStatus, 'name'> {
   readonly clusterId?: string | undefined;
 }
 
-export function keysOf(name: string): { readonly prefix: string; readonly state: string; readonly claim: string } {
+export function keysOf(name: string): Readonly<Record<'prefix' | 'state' | 'claim' | 'owners', string>> {
   const prefix = `${SCHEDULE_PREFIX}${name}/`;
-  return { prefix, state: `${prefix}state`, claim: `${prefix}claim` };
+  return { prefix, state: `${prefix}state`, claim: `${prefix}claim`, owners: `${prefix}worker-` };
 }
 
 /** @throws FlotillaError `FORMAT_UNSUPPORTED`; RpcError `KV_INVALID` if something else has written the key */

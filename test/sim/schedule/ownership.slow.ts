@@ -1,11 +1,11 @@
 import { expect } from 'chai';
 import { Metadata } from '../../../src/metadata/index.js';
 import { type ScheduleOptions, schedule } from '../../../src/schedule/index.js';
-import { placeOf } from '../../../src/schedule/ownership.js';
-import { decodeState, keysOf } from '../../../src/schedule/state.js';
-import type { Worker } from '../../../src/worker/index.js';
+import { Ownership } from '../../../src/schedule/ownership.js';
+import { keysOf, SCHEDULE_PERMISSIONS } from '../../../src/schedule/state.js';
+import { readiness, type Worker } from '../../../src/worker/index.js';
 import { replace } from '../mutation.js';
-import { scheduledCluster } from './scheduled-cluster.js';
+import { scheduledCluster, withJob } from './scheduled-cluster.js';
 
 interface Run {
   readonly name: string;
@@ -22,6 +22,7 @@ async function ownedCluster(workerCount: number, names = ['job'], options: Sched
   const { cluster, operator } = sim;
   const runs: Run[] = [];
   const workers = new Map<string, Worker>();
+  const unready = new Set<string>();
   const start = (id: string, own = names, ownOptions = options) => {
     const services = own.map((name) =>
       schedule(name, ownOptions, ({ scheduledAt }) => {
@@ -29,7 +30,7 @@ async function ownedCluster(workerCount: number, names = ['job'], options: Sched
         runs.push({ name, second: sim.secondOf(scheduledAt), lateMs, worker: id });
       }),
     );
-    workers.set(id, cluster.worker(id, services));
+    workers.set(id, cluster.worker(id, [...services, readiness('test', { check: () => !unready.has(id) })]));
   };
   for (let number = 1; number <= workerCount; number += 1) start(`w${number}`);
   await sim.until(20.6);
@@ -38,11 +39,10 @@ async function ownedCluster(workerCount: number, names = ['job'], options: Sched
     runs,
     start,
     workers,
-    /** The workers of `job` by their place: the owner, the standby, and the rest. */
-    async line() {
-      const state = decodeState((await cluster.run(operator.metadata.get(keysOf('job').state)))!);
-      const place = ({ id }: Worker) => placeOf(id, 'job', state, operator);
-      return [...workers.values()].sort((a, b) => place(a) - place(b));
+    unready,
+    async owners(name = 'job') {
+      const { items } = await cluster.run(operator.metadata.range({ prefix: keysOf(name).owners }));
+      return items.map(({ key }) => workers.get(key.split('-').at(-1)!)!);
     },
     secondsAfter: (first: number) => runs.map(({ second }) => second).filter((second) => second > first),
   };
@@ -50,7 +50,7 @@ async function ownedCluster(workerCount: number, names = ['job'], options: Sched
 
 const NAMES = Array.from({ length: 6 }, (_, index) => `job${index}`);
 
-describe('the owner of a schedule', () => {
+describe('the owners of a schedule', () => {
   /** Reads, transactions, watches and leases, each with its revocation. */
   async function requestsPerRun(workerCount: number): Promise<number> {
     const { until, runs } = await ownedCluster(workerCount, NAMES);
@@ -70,86 +70,101 @@ describe('the owner of a schedule', () => {
     return requests / runs.length;
   }
 
-  it('keeps the requests per run with 30 workers within 1.5 times those with 2', async () => {
+  it('keep the requests per run with 30 workers within 1.1 times those with 2', async () => {
     const [few, many] = [await requestsPerRun(2), await requestsPerRun(30)];
-    expect(many).to.be.at.most(1.5 * few);
+    expect(many).to.be.at.most(1.1 * few);
   });
 
-  it('stays the same, and schedules spread over workers that start later', async () => {
-    const { start, until, runs } = await ownedCluster(1, NAMES);
-    for (const id of ['w2', 'w3', 'w4']) start(id);
-    await until(45.6);
-    const recent = runs.filter(({ second }) => second > 35);
-    expect(new Set(recent.map(({ name, worker }) => `${name} ${worker}`)).size).to.equal(NAMES.length);
-    expect(new Set(recent.map(({ worker }) => worker)).size).to.be.at.least(3);
-  });
-
-  it('is replaced by its standby when it is killed, within the shortest grace period', async () => {
-    const sim = await ownedCluster(8, ['job'], { every: '1s', missed: 'skip', graceMs: 200 });
-    const [owner, standby] = await sim.line();
-    sim.kill(owner!);
+  it('are two, and spread over workers that start later', async () => {
+    const sim = await ownedCluster(1, NAMES);
+    for (const id of ['w2', 'w3', 'w4', 'w5', 'w6']) sim.start(id);
     await sim.until(25.6);
-    expect(sim.secondsAfter(20)).to.deep.equal([21, 22, 23, 24, 25]);
-    expect(sim.runs.find(({ second }) => second === 21)?.worker).to.equal(standby!.id);
+    const owners: Worker[][] = [];
+    for (const name of NAMES) owners.push(await sim.owners(name));
+    expect(owners.map(({ length }) => length)).to.deep.equal(NAMES.map(() => 2));
+    expect(new Set(owners.flat()).size).to.be.at.least(4);
   });
 
-  it('is replaced without a missed occurrence when it drains together with its standby', async () => {
+  it('are not mistaken for the claim of a run', async () => {
+    const sim = await withJob({ every: '10s' }, 5_000);
+    sim.start();
+    await sim.until(12);
+    expect((await sim.status()).lastRun?.outcome).to.equal('running');
+  });
+
+  it('are replaced when both become unready', async () => {
     const sim = await ownedCluster(8);
-    const leaving = (await sim.line()).slice(0, 2);
-    await sim.cluster.run(Promise.all(leaving.map((worker) => worker.drain())));
-    await sim.until(25.6);
-    expect(sim.secondsAfter(20)).to.deep.equal([21, 22, 23, 24, 25]);
-  });
-
-  it('is replaced within leaseMs when it and its standby restart without the schedule', async () => {
-    const sim = await ownedCluster(8, ['job'], { every: '1s', leaseMs: '4s' });
-    for (const worker of (await sim.line()).slice(0, 2)) {
-      sim.kill(worker);
-      sim.cluster.worker(worker.id, [], worker.address);
-    }
-    await sim.until(26.6);
-    expect(sim.secondsAfter(23)).to.deep.equal([24, 25, 26]);
-  });
-
-  it('is replaced when the registry drops it, if its standby is killed too', async () => {
-    const sim = await ownedCluster(8);
-    const [owner, standby] = await sim.line();
-    sim.kill(owner!);
-    sim.kill(standby!);
-    await sim.cluster.until(() => sim.operator.workers().length === 6);
-    const second = Math.floor(sim.secondOf(sim.cluster.clock.wallMs()));
-    await sim.until(second + 2.6);
-    expect(sim.secondsAfter(second)).to.deep.equal([second + 1, second + 2]);
-  });
-
-  it('is one of the workers that have the schedule', async () => {
-    const sim = await ownedCluster(0, NAMES);
-    for (let number = 1; number <= 8; number += 1) sim.start(`w${number}`, [`job${number % 4}`]);
-    await sim.until(30.6);
-    sim.runs.length = 0;
+    for (const { id } of await sim.owners()) sim.unready.add(id);
     await sim.until(40.6);
-    expect(sim.runs).to.have.length(40);
-    expect(sim.runs.filter(({ lateMs }) => lateMs >= 250)).to.deep.equal([]);
+    expect(sim.secondsAfter(20)).to.have.length(20);
+    expect((await sim.owners()).filter(({ id }) => !sim.unready.has(id))).to.have.length(2);
   });
 
-  it('shares no occurrence with workers that ignore ownership and always compete', async () => {
-    const sim = await ownedCluster(8);
-    for (const worker of (await sim.line()).slice(-3)) (await sim.cluster.run(worker.client())).workers = () => [];
-    await sim.until(50.6);
+  it('are replaced when both lose their permissions', async () => {
+    const sim = await ownedCluster(8, ['job'], { every: '1s', leaseMs: '4s' });
+    const owners = await sim.owners();
+    for (const worker of sim.workers.values()) {
+      if (!owners.includes(worker))
+        await sim.cluster.run(sim.operator.admin.setAccess(`worker:${worker.id}`, SCHEDULE_PERMISSIONS));
+    }
+    await sim.grant([]);
+    await sim.until(30.6);
+    expect(sim.secondsAfter(27)).to.deep.equal([28, 29, 30]);
+  });
+
+  it('do not exist for a rare schedule', async () => {
+    const sim = await ownedCluster(3, ['job'], { cron: '0 0 1 6 *' });
+    expect(await sim.owners()).to.deep.equal([]);
+  });
+
+  it('miss no occurrence when one is killed, although most workers lack the schedules', async () => {
+    const sim = await ownedCluster(3, NAMES, { every: '1s', missed: 'skip', graceMs: 200 });
+    for (let number = 4; number <= 10; number += 1) sim.start(`w${number}`, []);
+    await sim.until(23.6);
+    sim.runs.length = 0;
+    sim.kill(sim.workers.get('w1')!);
+    await sim.until(43.6);
+    expect(sim.runs).to.have.length(20 * NAMES.length);
+  });
+
+  it('are replaced without a late run when both drain', async () => {
+    const sim = await ownedCluster(8, ['job'], { every: '1s', missed: 'skip', graceMs: 200 });
+    await sim.cluster.run(Promise.all((await sim.owners()).map((worker) => worker.drain())));
+    await sim.until(25.6);
+    expect(sim.secondsAfter(20)).to.deep.equal([21, 22, 23, 24, 25]);
+  });
+
+  it('are replaced after leaseMs when both are killed', async () => {
+    const sim = await ownedCluster(8, ['job'], { every: '1s', leaseMs: '4s' });
+    for (const worker of await sim.owners()) sim.kill(worker);
+    await sim.until(27.6);
+    expect(sim.secondsAfter(24)).to.deep.equal([25, 26, 27]);
+  });
+
+  it('share no occurrence with workers that always compete', async () => {
+    const sim = await ownedCluster(2);
+    const owners = await sim.owners();
+    const restore = replace(Ownership.prototype, 'acquire', async () => true);
+    try {
+      for (const id of ['w3', 'w4', 'w5']) sim.start(id);
+      await sim.until(50.6);
+    } finally {
+      restore();
+    }
+    expect(await sim.owners()).to.deep.equal(owners);
     expect(sim.secondsAfter(20)).to.deep.equal(Array.from({ length: 30 }, (_, index) => 21 + index));
-    expect(new Set(sim.runs.slice(-15).map(({ worker }) => worker)).size).to.be.above(1);
+    expect(new Set(sim.runs.map(({ worker }) => worker)).size).to.be.above(2);
   });
 
-  it('does not hold back a worker with a new timetable', async () => {
+  it('give way to a worker with a new timetable', async () => {
     const sim = await ownedCluster(8);
-    const last = (await sim.line()).at(-1)!;
-    await sim.cluster.run(last.drain());
-    sim.start(last.id, ['job'], { every: '2s' });
+    sim.start('w9', ['job'], { every: '2s' });
     await sim.until(26.6);
     expect(sim.secondsAfter(21)).to.deep.equal([22, 24, 26]);
+    expect((await sim.owners()).map(({ id }) => id)).to.deep.equal(['w9']);
   });
 
-  it('continues after an outage of the directors and a restore, and repeats no occurrence', async () => {
+  it('continue after an outage of the directors and a restore, and repeat no occurrence', async () => {
     const sim = await ownedCluster(8);
     const backup = await sim.cluster.backup(sim.operator);
     await sim.until(25.6);
