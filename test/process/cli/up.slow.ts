@@ -91,7 +91,7 @@ describe('flotilla up', () => {
     expect(code).to.equal(0);
     const report = JSON.parse(stdout);
     expect(report).to.include({ method: 'text.count', failed: 0, calls: 400 - report.unsent });
-    expect(stderr).to.match(/^(?:\d+\/2 s {2}[\d,]+\/s {2}p50 .+ {2}p99 .+\n)+$/);
+    expect(stderr).to.match(/^(?:\d+\/2 s {2}[\d,.]+\/s {2}p50 .+ {2}p99 .+\n)+$/);
   });
 
   it('is measured by loadtest at each rate of a sweep', async () => {
