@@ -268,6 +268,11 @@ export class CommandCall implements SharedPut, QueuedWrite {
     return this.attempts?.maybeExecuted === true;
   }
 
+  /** Whether another session could repeat an effect. A lease whose grant was not answered has no keys, and expires. */
+  private get isBoundToSession(): boolean {
+    return this.uncertain && this.request.command.type !== 'grantLease';
+  }
+
   private get queue(): WriteQueue {
     const { retry, priority } = this.request;
     return retry === 'inSession' ? this.sessions.queueOf(priority) : this.host.sessionless[priority];
@@ -339,7 +344,7 @@ export class CommandCall implements SharedPut, QueuedWrite {
     const { retry, command } = this.request;
     this.history = this.host.histories.current;
     const error =
-      retry === 'inSession' && this.uncertain
+      retry === 'inSession' && this.isBoundToSession
         ? RpcError.of('KV_SESSION_EXPIRED', `the write may have been executed before ${NEW_HISTORY}`)
         : errorInNewHistory(command);
     if (error !== undefined) this.fail(error, retry === 'idempotent');
@@ -369,11 +374,10 @@ export class CommandCall implements SharedPut, QueuedWrite {
 
   private onSessionExpired(session: ClientSession, message: string): void {
     this.sessions.expired(session);
-    if (this.uncertain) {
+    if (this.isBoundToSession) {
       this.fail(RpcError.of('KV_SESSION_EXPIRED', message));
       return;
     }
-    // It is certain that no earlier attempt was executed, so the command may run in another session.
     this.armDeadline();
     this.queue.retry(this);
     this.release('failed');

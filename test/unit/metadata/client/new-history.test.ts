@@ -192,6 +192,16 @@ for (const [kind, contentsOf] of Object.entries(KINDS)) {
         expect(await run(history.other.get('once'))).to.equal(undefined);
       });
 
+      it('acquires a lock whose lease may have been granted', async () => {
+        const history = next();
+        store.history.raft.fate = () => 'silent';
+        const locking = client.lock('ledger', LONG);
+        await store.clock.advance(100);
+        store.switchTo(history);
+        const { key, fencingToken } = await run(locking);
+        expect((await run(history.other.get(key)))?.createRevision).to.equal(fencingToken);
+      });
+
       it('completes a revocation that may have been executed', async () => {
         const lease = await run(client.lease(LONG.ttlMs));
         store.history.raft.fate = () => 'silent';
