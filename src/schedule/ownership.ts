@@ -1,7 +1,7 @@
 import { hashId } from '../base/index.js';
 import type { Metadata, MetadataLease } from '../metadata/index.js';
 import type { ScheduleDefinition } from './definition.js';
-import type { ScheduleSnapshot } from './schedule-store.js';
+import { type ScheduleSnapshot, ScheduleStore } from './schedule-store.js';
 import { keysOf } from './state.js';
 
 /**
@@ -9,28 +9,34 @@ import { keysOf } from './state.js';
  * two keys sort before its own. With two owners, one crash delays no run. The order differs for each schedule, which spreads them.
  */
 export class Ownership {
-  private readonly schedule: ScheduleDefinition;
+  private readonly name: string;
+  private readonly leaseMs: number;
   private readonly key: string;
   private lease: MetadataLease | undefined;
+  /** Until then, this worker only fills a vacancy. Otherwise the keys that a crash loop leaves behind would displace both owners. */
+  private newUntilMs: number | undefined;
 
   constructor(schedule: ScheduleDefinition, workerId: string) {
-    this.schedule = schedule;
+    this.name = schedule.name;
+    this.leaseMs = Math.min(schedule.leaseMs, LEASE_MS_MAX);
     const rank = hashId(`${schedule.name} ${workerId}`).toString(16).padStart(8, '0');
     this.key = `${keysOf(schedule.name).owners}${rank}-${workerId}`;
   }
 
-  /** Makes this worker an owner and returns true. If there are enough owners, it waits until one has left and returns false. */
+  /** Makes this worker an owner and returns true. If there are enough owners, it waits for a change and returns false. */
   async acquire(metadata: Metadata, { owners, revision }: ScheduleSnapshot, signal: AbortSignal): Promise<boolean> {
-    const ahead = owners.filter((key) => key < this.key).slice(0, OWNERS);
+    const nowMs = metadata.clock.wallMs();
+    this.newUntilMs ??= nowMs + this.leaseMs;
+    const isNew = nowMs < this.newUntilMs && !owners.includes(this.key);
+    const ahead = owners.filter((key) => isNew || key < this.key).slice(0, OWNERS);
     if (ahead.length === OWNERS) {
       this.release();
-      const options = { fromRevision: revision + 1, signal, waitForRoom: true };
-      const changes = metadata.watch({ prefix: keysOf(this.schedule.name).owners }, options);
-      for await (const { key } of changes) if (ahead.includes(key)) break;
+      const untilMs = isNew ? this.newUntilMs : Number.POSITIVE_INFINITY;
+      await new ScheduleStore(metadata, this.name).changed({ anyOwnerOf: ahead }, revision, untilMs, signal);
       return false;
     }
     if (this.lease?.isHeld === true && owners.includes(this.key)) return true;
-    if (this.lease?.isHeld !== true) this.lease = await metadata.lease(this.schedule.leaseMs);
+    if (this.lease?.isHeld !== true) this.lease = await metadata.lease(this.leaseMs);
     await metadata.put(this.key, '', { lease: this.lease, signal });
     return true;
   }
@@ -43,3 +49,5 @@ export class Ownership {
 }
 
 const OWNERS = 2;
+/** A long `leaseMs` protects a run. An owner that loses its lease loses no work, whereas a dead one keeps others from competing. */
+const LEASE_MS_MAX = 10_000;

@@ -233,6 +233,8 @@ export class ScheduleRunner implements Attachment {
     const { client, store } = step;
     const { scheduledAtMs, attempt } = run;
     const { signal, unlink } = linkSignals(lease.lost, this.aborting.signal);
+    // A handler may ignore its signal, and this worker does not compete until it returns.
+    signal.addEventListener('abort', () => this.ownership.release());
     const context = {
       scheduledAt: new Date(scheduledAtMs),
       attempt,

@@ -12,6 +12,8 @@ export interface ScheduleSnapshot {
   readonly revision: number;
 }
 
+type WatchedKey = 'state' | 'claim' | { readonly anyOwnerOf: readonly string[] };
+
 /** Reads and changes the keys of one schedule. Every change is a compare-and-swap on its state. */
 export class ScheduleStore {
   readonly keys: ReturnType<typeof keysOf>;
@@ -62,7 +64,7 @@ export class ScheduleStore {
   }
 
   /** Waits for a key to change after `revision`. Returns false if the wall clock reaches `untilMs` first. */
-  async changed(key: 'state' | 'claim', revision: number, untilMs: number, stop?: AbortSignal): Promise<boolean> {
+  async changed(key: WatchedKey, revision: number, untilMs: number, stop?: AbortSignal): Promise<boolean> {
     const { clock } = this;
     const due = new AbortController();
     // Timers do not follow the wall clock when it is set or the machine is suspended, so it is checked once a minute.
@@ -75,7 +77,10 @@ export class ScheduleStore {
     const { signal, unlink } = linkSignals(stop, due.signal);
     try {
       const options = { fromRevision: revision + 1, signal, waitForRoom: true };
-      for await (const _ of this.metadata.watch(this.keys[key], options)) break;
+      const selection = typeof key === 'string' ? this.keys[key] : { prefix: this.keys.owners };
+      for await (const event of this.metadata.watch(selection, options)) {
+        if (typeof key === 'string' || key.anyOwnerOf.includes(event.key)) break;
+      }
       return !due.signal.aborted;
     } finally {
       timer.cancel();

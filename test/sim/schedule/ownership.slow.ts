@@ -78,7 +78,7 @@ describe('the owners of a schedule', () => {
   it('are two, and spread over workers that start later', async () => {
     const sim = await ownedCluster(1, NAMES);
     for (const id of ['w2', 'w3', 'w4', 'w5', 'w6']) sim.start(id);
-    await sim.until(25.6);
+    await sim.until(35.6);
     const owners: Worker[][] = [];
     for (const name of NAMES) owners.push(await sim.owners(name));
     expect(owners.map(({ length }) => length)).to.deep.equal(NAMES.map(() => 2));
@@ -139,6 +139,37 @@ describe('the owners of a schedule', () => {
     for (const worker of await sim.owners()) sim.kill(worker);
     await sim.until(27.6);
     expect(sim.secondsAfter(24)).to.deep.equal([25, 26, 27]);
+  });
+
+  it('are replaced within 10 s when both are killed between runs, however long leaseMs is', async () => {
+    const sim = await ownedCluster(4, ['job'], { every: '1s', leaseMs: '1h' });
+    for (const worker of await sim.owners()) sim.kill(worker);
+    await sim.until(33.6);
+    expect(sim.secondsAfter(30)).to.deep.equal([31, 32, 33]);
+  });
+
+  it('are not displaced by workers that keep crashing after their start', async () => {
+    const sim = await ownedCluster(2, NAMES);
+    sim.runs.length = 0;
+    for (let second = 21; second < 41; second += 2) {
+      sim.start(`crashing${second}`);
+      await sim.until(second + 1.6);
+      sim.kill(sim.workers.get(`crashing${second}`)!);
+    }
+    expect(sim.runs).to.have.length(20 * NAMES.length);
+  });
+
+  it('are replaced when both have lost a claim and their handlers never return', async () => {
+    const sim = await scheduledCluster('ownership');
+    let runs = 0;
+    const hangTwice = () => (++runs <= 2 ? new Promise(() => undefined) : undefined);
+    for (let count = 0; count < 4; count += 1) sim.start(() => schedule('job', { every: '1s' }, hangTwice));
+    for (const second of [20, 25]) {
+      await sim.until(second);
+      await sim.cluster.run(sim.operator.metadata.delete(keysOf('job').claim));
+    }
+    await sim.until(50);
+    expect(runs).to.be.above(20);
   });
 
   it('share no occurrence with workers that always compete', async () => {
