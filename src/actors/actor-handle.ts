@@ -67,7 +67,7 @@ export class ActorHandle implements Actor<unknown> {
   }
 
   get state(): unknown {
-    return this.isWritable ? this.openDraft().value : this.actor.state.view(this);
+    return this.isWritable ? this.openDraft().read() : this.actor.state.view(this);
   }
 
   /** The type forbids this, but JavaScript handlers replace the state without saving it. */
@@ -83,7 +83,7 @@ export class ActorHandle implements Actor<unknown> {
       const state = given.length === 0 ? this.state : given[0];
       const stored = this.actor.encode(state);
       const draft = this.isWritable ? this.openDraft() : undefined;
-      draft?.rejectOutdatedCopies(state);
+      draft?.rejectLostChanges(state);
       const value = draft?.include(state);
       const onSaved = (): void => {
         if (draft !== undefined) draft.value = value;

@@ -19,9 +19,8 @@ export interface Actor<State> {
    * Stores `state`, which may be any value that a message can hold, and then makes a copy of it the actor's state. The call is
    * answered only after that. A class instance becomes plain data, as in a message.
    *
-   * Objects from `actor.state` stay part of it, and any other is copied. Afterwards, change either the copy or the original. Saving
-   * the copy of an object that has changed fails with `FAILED_PRECONDITION`. But a change is lost unnoticed if you spread that copy,
-   * as in `save({ ...actor.state })`, or change it and then save the original.
+   * Objects from `actor.state` stay part of it, and any other is copied. Afterwards, continue with either the copy or the original.
+   * Changing one and saving the other fails with `FAILED_PRECONDITION`.
    *
    * @throws RpcError `ACTOR_LOST` when the actor has another owner or the outcome is unknown; the actor is deactivated. After any
    * other error, such as `KV_TOO_LARGE` or `KV_FULL`, nothing has changed.

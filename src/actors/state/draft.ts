@@ -1,15 +1,17 @@
-import { isDeepStrictEqual } from 'node:util';
-import { clusterError, isDate } from '../../base/index.js';
-import { copyObject, deepCopy, lock } from './plain-data.js';
+import { isDate } from '../../base/index.js';
+import { deepCopy, lock } from './plain-data.js';
 import type { Snapshot } from './snapshot.js';
+import { Twins } from './twins.js';
 
 /** One call's copy of the state, which its handler may change in place. */
 export class Draft {
   value: unknown;
+  /** The last value that the handler has read. */
+  private lastRead: unknown = undefined;
   /** The objects that were created for this call. The application may use all others elsewhere too. */
   private readonly own: object[] = [];
-  /** For each copy that {@link include} has made, its original and what that contained. */
-  private origins: Map<object, { readonly original: object; readonly contents: unknown }> | undefined = undefined;
+  /** Exists once {@link include} has made a copy. */
+  private twins: Twins | undefined = undefined;
 
   constructor(snapshot: Snapshot) {
     this.value = snapshot.copy((object) => this.own.push(object));
@@ -17,6 +19,12 @@ export class Draft {
 
   get objectCount(): number {
     return this.own.length;
+  }
+
+  /** Returns the value for the handler. */
+  read(): unknown {
+    this.lastRead = this.value;
+    return this.value;
   }
 
   /**
@@ -30,37 +38,25 @@ export class Draft {
       keeps: (object) => own.has(object),
       onCopy: (copy, original) => {
         this.own.push(copy);
-        this.origins ??= new Map();
-        this.origins.set(copy, { original, contents: contentsOf(original) });
+        this.twins ??= new Twins();
+        this.twins.add(copy, original);
       },
     });
   }
 
   /**
-   * After `save({ entry })`, a handler that changes `entry` and saves `actor.state` would lose that change.
+   * After `save(next)`, a handler that changes `next` and saves `actor.state`, or the reverse, would lose that change.
    *
-   * @throws RpcError `FAILED_PRECONDITION` if `state` has the copy of an object that has changed since
+   * @throws RpcError `FAILED_PRECONDITION` if `state` lacks such a change
    */
-  rejectOutdatedCopies(state: unknown): void {
-    const { origins } = this;
-    if (origins === undefined) return;
-    deepCopy(state, {
-      onCopy: (_, part) => {
-        const origin = origins.get(part);
-        if (origin === undefined || isDeepStrictEqual(contentsOf(origin.original), origin.contents)) return;
-        const problem = 'an object was changed after its save, but the state has only a copy of it';
-        throw clusterError('FAILED_PRECONDITION', `${problem}; change it through actor.state`);
-      },
-    });
+  rejectLostChanges(state: unknown): void {
+    this.twins?.checkParts(state);
+    // A spread leaves no trace of its source, so any state may be a spread of the value that the handler has read.
+    if (this.lastRead === this.value) this.twins?.checkSuccessor(this.value, state);
   }
 
   /** Makes later changes fail, which would otherwise be lost unnoticed. Locking a `Date` is too slow for every call. */
   close(): void {
     for (const object of this.own) if (!isDate(object)) lock(object);
   }
-}
-
-/** The parts of plain data are compared separately. A class instance is converted as a whole, so it is compared as a whole. */
-function contentsOf(object: object): unknown {
-  return copyObject(object, (item) => item) ?? deepCopy(object);
 }

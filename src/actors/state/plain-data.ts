@@ -87,7 +87,7 @@ export function rejectChange(): never {
   throw new TypeError("an actor's state can change only during a call that is not readOnly, or in a stream's update");
 }
 
-function isObject(value: unknown): value is object {
+export function isObject(value: unknown): value is object {
   return typeof value === 'object' && value !== null;
 }
 

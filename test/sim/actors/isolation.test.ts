@@ -25,10 +25,11 @@ const CHANGES = {
 const SAVES = ['save', 'saveSpread', 'saveConstant', 'saveUnsendable', 'clear'] as const;
 const changes = fc.constantFrom(...(Object.keys(CHANGES) as (keyof typeof CHANGES)[]));
 const actions = fc.tuple(fc.oneof(changes, fc.constantFrom(...SAVES, 'interfere' as const)), fc.nat(200));
+const ACTIONS_MAX = 5;
 const steps = fc.record({
   key: fc.constantFrom('ann', 'bob'),
   kind: fc.constantFrom('call', 'call', 'call', 'update', 'readOnly', 'stream', 'reload'),
-  actions: fc.array(actions, { maxLength: 5 }),
+  actions: fc.array(actions, { maxLength: ACTIONS_MAX }),
   fails: fc.boolean(),
 });
 type Step = typeof steps extends fc.Arbitrary<infer Value> ? Value : never;
@@ -75,7 +76,9 @@ function spoil(value: unknown): void {
 }
 
 describe('the state of an actor, under generated calls', () => {
-  const [INITIAL, CONSTANT] = [create(0), create(-1)];
+  const INITIAL = create(0);
+  /** All calls share these. Each action of a call has its own, because saving one again after its copy has changed is rejected. */
+  const CONSTANTS = Array.from({ length: ACTIONS_MAX }, () => create(-1));
   const failure = (): RpcError => new RpcError('ABORTED', 'as planned');
   let cluster: ScriptedCluster<State>;
   /** What ended calls and streams still refer to. */
@@ -91,13 +94,13 @@ describe('the state of an actor, under generated calls', () => {
   }
 
   async function handle(actor: Actor<State>, { actions, fails }: Step, used: unknown[]): Promise<State> {
-    for (const [action, id] of actions) {
+    for (const [index, [action, id]] of actions.entries()) {
       const item = { id };
       used.push(item, actor.state);
       if (action === 'interfere') await interfere();
       else if (action === 'save') await actor.save(actor.state);
       else if (action === 'saveSpread') await actor.save({ ...actor.state, list: [...actor.state.list] });
-      else if (action === 'saveConstant') await actor.save(CONSTANT);
+      else if (action === 'saveConstant') await actor.save(CONSTANTS[index]!);
       else if (action === 'saveUnsendable') await actor.save({ ...actor.state, count: spoil as never }).catch(Boolean);
       else if (action === 'clear') await actor.clear();
       else CHANGES[action](actor.state, id, item);
@@ -159,7 +162,7 @@ describe('the state of an actor, under generated calls', () => {
         for (const [key, { memory }] of Object.entries(models))
           expect(await cluster.stateOf(`${key}${runs}`)).to.deep.equal(memory);
       }
-      expect([INITIAL, CONSTANT]).to.deep.equal([create(0), create(-1)]);
+      expect([INITIAL, ...CONSTANTS]).to.deep.equal([create(0), ...CONSTANTS.map(() => create(-1))]);
     });
     await fc.assert(property, { numRuns: 80 });
   });

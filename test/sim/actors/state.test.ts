@@ -96,6 +96,30 @@ describe('the state of an actor', () => {
     expect(await reloaded()).to.deep.equal({ cents: 0, notes: [{ status: 'paid' }] });
   });
 
+  it('rejects a spread of it that would lose the change to the object of the last save', async () => {
+    const error = await fail(async (wallet) => {
+      const next = { ...wallet.state, cents: 1 };
+      await wallet.save(next);
+      next.cents = 2;
+      await wallet.save({ ...wallet.state, notes: ['paid'] });
+    });
+    expect(error.code).to.equal('FAILED_PRECONDITION');
+    expect(error.message).to.include('change it through actor.state');
+    expect(await reloaded()).to.deep.equal({ cents: 1, notes: [] });
+  });
+
+  it('rejects a second save of an object that would lose the change to its copy', async () => {
+    const error = await fail(async (wallet) => {
+      const next = { ...wallet.state, cents: 1 };
+      await wallet.save(next);
+      wallet.state.cents = 2;
+      await wallet.save(next);
+    });
+    expect(error.code).to.equal('FAILED_PRECONDITION');
+    expect(error.message).to.include('save actor.state');
+    expect(await reloaded()).to.deep.equal({ cents: 1, notes: [] });
+  });
+
   it('can be replaced without a save by a JavaScript handler', async () => {
     const empty = { cents: 0, notes: [] };
     await call((wallet) => Object.assign(wallet, { state: empty }).state.notes.push('tea'));
