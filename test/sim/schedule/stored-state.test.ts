@@ -36,6 +36,29 @@ describe('the stored state of a schedule', () => {
     expect(runs).to.deep.equal([40, 20, 30, 50]);
   });
 
+  it('is read with the id of its cluster and the keys of its owners, whose leases a further worker awaits', async () => {
+    const { cluster, operator, start, until, secondOf } = await scheduledCluster('stored');
+    const keys: Record<string, string> = JSON.parse(readProjectFile('test/compat/formats/schedule-keys-2.json'));
+    await until(35);
+    const { metadata } = operator;
+    const [claim, owners] = await cluster.run(Promise.all([metadata.lease(60_000), metadata.lease(60_000)]));
+    for (const [key, value] of Object.entries(keys)) {
+      const lease = key.endsWith('/claim') ? claim : owners;
+      await cluster.run(metadata.put(key, value, key === KEY ? {} : { lease }));
+    }
+    const runs: number[] = [];
+    start(() =>
+      schedule('job', { every: '10s', missed: 'all' }, ({ scheduledAt }) => runs.push(secondOf(scheduledAt))),
+    );
+    await cluster.run(claim.revoke());
+    await until(55);
+    expect(runs).to.deep.equal([]);
+    await cluster.run(owners.revoke());
+    await until(58);
+    // The occurrence at 30 s may have run in the captured cluster.
+    expect(runs).to.deep.equal([40, 50]);
+  });
+
   it('is left alone in a later format', async () => {
     const { cluster, operator, start, status, until } = await scheduledCluster('stored');
     await cluster.run(operator.metadata.put(KEY, { json: { format: 3 } }));

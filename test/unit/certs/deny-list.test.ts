@@ -4,6 +4,7 @@ import { expect } from 'chai';
 import { parseDenyList } from '../../../src/certs/deny-list.js';
 import { addToDenyList, initCertificates, readDenyList, removeFromDenyList } from '../../../src/certs/index.js';
 import { temporaryDirectory } from '../../support/certs.js';
+import { readProjectFile } from '../project/project-root.js';
 
 describe('deny list', () => {
   const a = 'a1'.repeat(32);
@@ -43,6 +44,14 @@ describe('deny list', () => {
     writeFileSync(join(dir, 'denied.txt'), `# head\r\n${a} # stolen\r\n${b} # lost\r\n`);
     expect(removeFromDenyList(dir, a)).to.equal(true);
     expect(readFileSync(join(dir, 'denied.txt'), 'utf8')).to.equal(`# head\r\n${b} # lost\r\n`);
+  });
+
+  it('reads a captured file, and removes the lines of one key together', () => {
+    const dir = temporaryDirectory();
+    writeFileSync(join(dir, 'denied.txt'), readProjectFile('test/compat/formats/denied-2.txt'));
+    expect(readDenyList(dir)).to.deep.equal(['ab', 'cd', 'ef', '01'].map((byte) => byte.repeat(32)));
+    expect(removeFromDenyList(dir, 'cd'.repeat(32))).to.equal(true);
+    expect(readDenyList(dir)).to.deep.equal(['ab'.repeat(32)]);
   });
 
   it('terminates an unterminated last line before appending', () => {

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import type { ClusterEvent } from '../../../../src/admin/index.js';
 import { Listeners, nodeId, silentLogger } from '../../../../src/base/index.js';
 import { EventLog } from '../../../../src/director/dashboard/event-log.js';
 import type { EventSources } from '../../../../src/director/dashboard/event-sources.js';
@@ -7,6 +8,7 @@ import { ClientReports, type WorkerRecord } from '../../../../src/registry/index
 import type { CallContext } from '../../../../src/rpc/index.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 import { FakeCluster, type FakeMember } from '../../../support/fake-metadata.js';
+import { readProjectFile } from '../../project/project-root.js';
 
 /** These directors see only who leads the cluster. */
 class World {
@@ -229,6 +231,21 @@ describe('the events of a cluster', () => {
       return `${key.slice(prefix.length)} ${record.number}`;
     });
     expect(records).to.deep.equal(['-1 -1', '41 141', '42 142']);
+    log.close();
+  });
+
+  it('are read from captured records that have the optional fields', async () => {
+    const world = new World();
+    const d1 = world.cluster.join('d1');
+    const captured: Record<string, ClusterEvent & { number: number }> = JSON.parse(
+      readProjectFile('test/compat/formats/events-1.json'),
+    );
+    for (const [key, record] of Object.entries(captured)) await d1.store.execute(jsonPut(key, record));
+    const log = world.logOf(d1);
+    const expected = Object.values(captured).map(({ number, atMs, type, text, restart }) => {
+      return { id: `c${number}`, atMs, type, text, ...(restart && { restart }) };
+    });
+    expect(log.latest()).to.have.deep.members(expected);
     log.close();
   });
 
