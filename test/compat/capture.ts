@@ -33,6 +33,8 @@ const { director } = cluster;
 const { metadata } = director;
 const admin = await cluster.admin('operator');
 await admin.setAccess('client:shop', ['read:shop/*']);
+// Stored differently from the same rule in a cluster that began with 0.1.0, which directors delete.
+await admin.setAccess('client:*', ['read:*', 'write:*', 'watch:*', 'call:*', 'administer']);
 await admin.denyCertificate('ab'.repeat(32), 'stolen');
 const revoked = {
   fingerprint: 'cd'.repeat(32),

@@ -13,7 +13,7 @@ export interface Contents {
   readonly settings?: Settings | undefined;
 }
 
-type Settings = Readonly<Record<'rule' | 'denied' | 'limits', unknown>>;
+type Settings = Readonly<Record<'rule' | 'administrators' | 'denied' | 'limits', unknown>>;
 
 export interface CapturedClusterOptions extends Pick<DirectorOptions, 'logger' | 'operators'> {
   readonly groups?: readonly number[];
@@ -83,8 +83,11 @@ export class CapturedCluster {
 
   private async settings(): Promise<Settings> {
     const admin = await this.admin('operator');
+    const rules = await admin.accessRules();
+    const other = { role: 'client', id: 'other' } as const;
     return {
-      rule: (await admin.accessRules()).ruleFor({ role: 'client', id: 'shop' }),
+      rule: rules.ruleFor({ role: 'client', id: 'shop' }),
+      administrators: rules.may(other, 'administer') ? rules.ruleFor(other) : undefined,
       denied: await admin.deniedCertificates(),
       limits: (await admin.keyLimits()).map(({ prefix, keysMax }) => ({ prefix, keysMax })),
     };
