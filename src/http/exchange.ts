@@ -48,6 +48,8 @@ export class HttpExchange {
   private timeoutMs: number | undefined;
   private deadlineMs: number | undefined;
   private reader: BodyReader | undefined;
+  /** Until then, no handler can have run. */
+  private isPrepared = false;
   private isReleased = false;
   /** Why the gateway has aborted the call. */
   private cause: RpcError | undefined;
@@ -73,6 +75,7 @@ export class HttpExchange {
       steps().then(resolve, reject);
     });
     this.wait = undefined;
+    this.isPrepared = true;
     return result;
   }
 
@@ -171,7 +174,7 @@ export class HttpExchange {
     }
     const logged = { failureId: newFailureId(systemRandom), ...loggedFailureOf(error) };
     logger.warn({ ...fields, ...logged }, 'a gateway call failed');
-    return error.copy(logged);
+    return error.copy({ ...logged, maybeExecuted: error.maybeExecuted && this.isPrepared });
   }
 
   private startDeadline(header: string): void {

@@ -41,6 +41,13 @@ describeAdapters("the request that the gateway's hooks get", (site) => {
     expect(await (await post(`${url}/test.web/echo`, '7')).text()).to.include('authenticate has read its body');
   });
 
+  it('reports that no handler has run if authenticate throws', async () => {
+    const url = await site.gateway({ authenticate: () => Promise.reject(new Error('no database')) });
+    const response = await post(`${url}/test.web/echo`, '7');
+    expect(response.status).to.equal(500);
+    expect(await response.json()).to.nested.include({ 'flotilla.maybeExecuted': false });
+  });
+
   it('gives a hook no part of an upload that the gateway is reading', async () => {
     let kept: Request | undefined;
     const url = await site.gateway({
