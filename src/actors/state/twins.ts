@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { clusterError, isDate, type RpcError } from '../../base/index.js';
+import { clusterError, isDate, type RpcError, typeOf } from '../../base/index.js';
 import { copyObject, deepCopy, isObject } from './plain-data.js';
 
 /** An original or its copy, and what it contained when the copy was made. */
@@ -68,7 +68,7 @@ type Entries = ReadonlyMap<unknown, unknown>;
 
 /** The entries that can change separately. A value without any, such as a `Date`, is its only entry. */
 function entriesOf(value: unknown): Entries {
-  if (value instanceof Map || value instanceof Set) return new Map(value.entries());
+  if (['Map', 'Set'].includes(typeOf(value))) return new Map((value as Entries | Set<unknown>).entries());
   if (!isObject(value) || isDate(value) || ArrayBuffer.isView(value)) return new Map([[undefined, value]]);
   return new Map(Object.entries(value));
 }
