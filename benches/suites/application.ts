@@ -63,6 +63,22 @@ const GOALS: readonly Goal[] = [
  * Measures Flotilla's package as an application uses it, alongside what a Node.js team would use instead. All systems
  * stay up for the whole run and alternate in short rounds, because the speed of a machine drifts within seconds.
  *
+ * One client process calls three worker processes over mutual TLS 1.3. Flotilla also has a director, and the library's
+ * defaults, so it forces no garbage collections. Each peer's file in `systems/application` explains its configuration.
+ * Only the calls of Flotilla and nats.js have a timeout. CPU time is that of all processes, including the director or
+ * nats-server. The suite needs Linux, and skips nats.js without nats-server.
+ *
+ * - Orders are echoed, so both sides encode and decode them. A case names their size as JSON.
+ * - `request-1MB` sends 1,000,000 random bytes to one worker and gets a small reply; `reply-1MB` does the opposite.
+ * - `tokens-500` has 500 open server streams from one worker, each with 30 small messages per second.
+ * - `one-call` times a process that imports its client library, connects, sends 64 bytes and exits after the reply.
+ *
+ * `--baseline DIR` adds the package of another built checkout to the same rounds. `--round-trip MS` delays all packets
+ * by half of that time in each direction, without loss; `startLossyLink` lists what that needs. `--live-objects N`
+ * keeps N small records alive in every client and worker, because a full garbage collection takes longer in an
+ * application that holds data. The system `matrixai-collect` shows the effect of `transport.collectAfterBytes`, at half
+ * of the CLI's value.
+ *
  * A round is a burst of `--seconds` at a fixed rate, a sustained load after a lead-in, or one stream. Fixed rates are open loops
  * on a 1 ms timer with at most 256 calls in flight; if a call starts more than one tick late, the excess counts as latency. A
  * system is overloaded if its median round ends with more than 5 % of the calls unanswered.

@@ -10,7 +10,13 @@ import { SITUATIONS } from '../systems/balancing/situations.js';
 const DEFAULT_STRATEGY = 'leastConnections';
 const STRATEGIES: readonly StrategyName[] = [DEFAULT_STRATEGY, 'roundRobin', 'p2c'];
 
-/** Compares the balancing strategies in a simulated cluster, so its figures do not depend on the machine. */
+/**
+ * Compares the balancing strategies in a simulated cluster, so its figures do not depend on the machine.
+ *
+ * Four workers with four cores each serve callers in a closed loop, and no call is retried. {@link SITUATIONS} defines
+ * the cases. Calls that wait for a slot go to the first free worker under every strategy, so those cases do not
+ * distinguish the strategies.
+ */
 export const balancingSuite: Suite = {
   cases: Object.keys(SITUATIONS),
   systems: STRATEGIES,

@@ -14,6 +14,9 @@ import type { RaftJob } from '../systems/raft/types.js';
 /**
  * Compares directors that serve etcd clients with etcd itself. Both have three members, and etcd's Go client connects to
  * the leader with mutual TLS. `memberCpuUsPerOp` is the CPU time that the three members together use for an operation.
+ *
+ * The suite needs Go and etcd. In `watches-1000`, one writer changes a key that has 1,000 watches, and each event
+ * counts as an operation.
  */
 export const etcdSuite: Suite = {
   cases: ['put-c1', 'put-c64', 'put-c512', 'linearizableRead-c256', 'serializableRead-c256', 'watches-1000'],

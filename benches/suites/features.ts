@@ -20,6 +20,10 @@ const DATAGRAM_BYTES = 1_350;
  *
  * The row `METRIC/speed` is Flotilla's speed relative to the peer's: the median of the ratios within each round. It is inverted
  * for times, so above 1 is always better.
+ *
+ * Gateway cases count the CPU time of the front process, with authentication, and large pooled calls that of the
+ * workers and their runners. The suite needs Linux. On a slow machine, raise `--settle`, so that V8 has optimised the
+ * code before the first round.
  */
 export const featuresSuite: Suite = {
   cases: CASES.map(({ name }) => name),

@@ -58,7 +58,27 @@ const CASES: Readonly<Record<string, Case>> = {
 /** Without a margin, a count that is proportional to the workers would miss its goal with every second seed. */
 const GROWTH_MARGIN = 1.1;
 
-/** Measures clusters of up to 5,000 workers, most of them in a simulation. */
+/**
+ * Measures clusters of up to 5,000 workers, most of them in a simulation.
+ *
+ * All cases together take about an hour on two slow cores, so select some with `--case`. `--workers` and `--clients`
+ * change their sizes.
+ *
+ * - `workers-N` and `clients-1000` run the real nodes with default options in one process, on a simulated clock and
+ *   network. Each client makes one non-idempotent call at a time, while all workers are replaced and the leader is then
+ *   killed. There is no QUIC or TLS, workers do not gossip, and code takes no simulated time. So these cases count
+ *   work, but do not show that a director keeps up.
+ * - `processes-100` and `sockets-300` check those counts on real sockets, with a slower deploy and directors that keep
+ *   their logs in memory. The system `simulation` repeats them with the same timing. `processes-100` has a process per
+ *   worker, with preloaded modules and a low priority, and can still overload a small machine. In `sockets-300`, all
+ *   workers share one process and do not gossip.
+ * - `recovery-100` and `idle` run a process per node, with the package and its default options, including gossip.
+ *   `FLOTILLA_PROTOCOL` selects the transport, and `--baseline DIR` repeats the case with another checkout's package.
+ *   {@link measureRecovery} and {@link measureIdleCluster} define the metrics.
+ * - The `balance` cases simulate Poisson arrivals with the default strategy, and compare subsets with a `full-mesh`
+ *   (`balancing.subsetSize: 0`).
+ * - The `pick` cases measure the CPU time in which a client chooses a worker.
+ */
 export const fleetSuite: Suite = {
   cases: Object.keys(CASES),
   systems: ['flotilla', 'full-mesh', 'simulation', 'flotilla-baseline', 'http2'],

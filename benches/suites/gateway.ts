@@ -5,7 +5,12 @@ import { type Figure, medianRows, type Row } from '../harness/row.js';
 import { needsRound } from '../harness/spread.js';
 import { type Suite, selected } from '../harness/suite.js';
 
-/** Measures many subscribers of one worker behind one gateway. `bare` is a single `node:http` process without a cluster. */
+/**
+ * Measures many subscribers of one worker behind one gateway. `bare` is a single `node:http` process without a cluster.
+ *
+ * Each subscriber has its own stream to the worker, so both the gateway and the worker are measured. Each system runs
+ * all its rounds alone, so a comparison includes the drift of the machine's speed.
+ */
 export const gatewaySuite: Suite = {
   cases: ['subscribers'],
   systems: ['flotilla', 'tcp', 'bare'],

@@ -46,7 +46,13 @@ interface Network {
 }
 const LOOPBACK: Network = { launcher: [] };
 
-/** Measures the latency of small calls during a transfer between the same two processes, and the transfer's throughput. */
+/**
+ * Measures the latency of small calls during a transfer between the same two processes, and the transfer's throughput.
+ *
+ * This shows what traffic classes achieve. `systems/isolation/registry.ts` describes how each system separates the two.
+ * On loopback, TCP segments are far larger than QUIC packets, which favours TCP's throughput. Head-of-line blocking on
+ * a single stream shows in the `lossy` cases; `startLossyLink` lists what they need.
+ */
 export const isolationSuite: Suite = {
   cases: [CASES, LOSSY_CASES, DIRECTOR_CASES, LOSSY_DIRECTOR_CASES].flatMap(Object.keys),
   systems: Object.keys(ISOLATION_SYSTEMS).filter((name) => name !== 'flotilla'),

@@ -10,6 +10,13 @@ import { JobDeployment, measureStarts } from '../systems/jobs/deployment.js';
 /**
  * Measures durable jobs on one and on three directors, alongside BullMQ on a Redis with `appendfsync always` and on one
  * without persistence. BullMQ deletes completed jobs and uses no TLS; Flotilla stores their results.
+ *
+ * Two workers run empty jobs, and BullMQ needs `redis-server`. `empty` measures the throughput, and `idle` the time
+ * from a submit to its start on an idle worker.
+ *
+ * `backlog` stores a million waiting jobs on three directors, and then kills the leader. `loadSeconds` is the time in
+ * which the new leader loads the jobs and starts none. The case runs once, so `timesShortQueue`, the rate of jobs
+ * relative to a short queue, reveals only a large slowdown.
  */
 export const jobsSuite: Suite = {
   cases: ['empty', 'idle', 'backlog'],

@@ -27,6 +27,9 @@ const TIMEOUT_MS = 30_000;
 /**
  * Measures small writes and lease renewals while another client writes large values. The three clients are processes on the
  * leader's side of the link, and both followers are behind it. A failed call counts with the time until its error.
+ *
+ * A renewal crosses the link in neither Flotilla nor etcd, so it shows the cost of a single local call. The link, its
+ * prerequisites and the congestion control of TCP are as in the `snapshot` suite.
  */
 export const linksSuite: Suite = {
   cases: Object.keys(PATHS),

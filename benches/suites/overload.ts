@@ -26,6 +26,14 @@ const STARVED_PERCENT = 80;
 /**
  * Measures how many calls succeed when more are offered than a server can handle, and how soon it recovers afterwards.
  *
+ * The load is an open loop, and latency counts from each call's scheduled start. The capacity is the throughput of a
+ * closed loop in the same run, so run the suite on an idle machine. Flotilla's client is a `ClusterClient` with default
+ * options. The gRPC servers queue calls in a FIFO semaphore and never start an expired call, but have no load shedding,
+ * which gRPC leaves to the application.
+ *
+ * {@link WORKLOADS} defines the cases. In `pool`, grpc-js uses piscina. In `tiers`, a server calls the handler of
+ * `limited` in a second server, and passes on the deadline. In `tenants`, the slots serve two tenants round-robin.
+ *
  * - All systems get the same rates, which are multiples of the highest capacity. Percentages refer to each system's own capacity.
  * - A successful call meets its deadline and ends within a window of `--seconds`, which follows `--warmup` of the same overload.
  * - Recovery is observed for 4 s after each overload, at 0.5 times the capacity, in intervals of at least 250 ms. It is the time

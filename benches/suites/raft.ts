@@ -28,6 +28,10 @@ const CPU = { metric: 'cpuPercentMax', unit: 'CPU time in % of a core', better: 
  * Flotilla and etcd acknowledge a write after an fsync on a majority. JetStream does so only as `jetstream-fsync`. The
  * case `fdatasync-floor` measures durable writes of a single writer to a file, and `coldWrite-c1` the first writes of
  * new processes.
+ *
+ * etcd and JetStream use their Go clients, and are skipped without Go or their server. Flotilla's client batches
+ * concurrent writes. Flotilla gets a longer warm-up than the peers, for V8. The result of `leaderKill` mostly reflects
+ * each system's default election timeout.
  */
 export const raftSuite: Suite = {
   cases: [

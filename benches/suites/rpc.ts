@@ -73,6 +73,14 @@ const ratio = (name: string, metric: string, system: string, peer: string, bound
  * Measures Flotilla on each transport alongside its peers, each with a server process and its own client in another
  * process. Every round measures all systems of a case, so that changes in the load of the machine affect all of them.
  * Large deployments run one at a time instead, because their gossip and keep-alives would take CPU time from the others.
+ *
+ * The server echoes each request. Flotilla's client is an `RpcChannel`, except in the cases with a cluster. `floor` is
+ * a minimal MessagePack RPC over `node:tls`, which shows what Node.js can do. `grpc-go-tuned` has `GOMAXPROCS=1
+ * GOGC=400`, and `rpcnet` is a Rust framework over QUIC. All systems use mutual TLS 1.3, except that RpcNet has no
+ * client certificates. A peer is skipped if Go, Rust or nats-server is missing for it.
+ *
+ * Node.js processes get `--settle` seconds of load first, so that V8 has optimised them. The `-cold` rows show their
+ * first second.
  */
 export const rpcSuite: Suite = {
   cases: Object.keys(RPC_CASES),

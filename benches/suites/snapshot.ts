@@ -49,6 +49,17 @@ const PLOTTED_IDLE_MS = 2_000;
 /**
  * Measures heartbeats and writes while a member receives a snapshot over a slow link.
  *
+ * One of three members has fallen behind, and receives a snapshot of random data when it restarts. The leader is alone
+ * on its side of the link, whose drop-tail queue holds both heartbeats and the snapshot. Every round starts new
+ * processes, with default options and mutual TLS. `Link` lists what the emulated link needs.
+ *
+ * A heartbeat is measured as a linearizable read at the leader while the third member is down, so each read waits for
+ * one heartbeat to the receiver. `linkShare` is the snapshot's rate relative to the link's; it excludes headers, so it
+ * cannot reach 100 %. On an unlimited link, CPU time limits the transfer.
+ *
+ * `etcd` and `tcp` use the machine's TCP congestion control, and their `-cubic` variants use CUBIC, the default of
+ * Linux. `single-stream` is Flotilla with everything on one QUIC stream, and does not yield to delay.
+ *
  * Reads and writes are sequential, at most one in 30 ms, and percentiles are weighted by time. A transfer has about 170 reads,
  * so its p99 is close to its maximum. A failed call counts as 5 s. The idle figure is that of the same reads in the 1 to 3 s
  * before the receiver starts, and writes cover the first 2.5 s of a separate transfer. A transfer is abandoned after 10 s, and

@@ -27,7 +27,14 @@ const CASES: Readonly<Record<string, Case>> = {
   'download-clean': { direction: 'download', path: DEEP_QUEUE, hosts: HOSTS },
 };
 
-/** Measures a client's first stream to a worker behind a long path, and the small calls that it makes meanwhile. */
+/**
+ * Measures a client's first stream to a worker behind a long path, and the small calls that it makes meanwhile.
+ *
+ * Every round starts new processes with default options, so the throughput includes the start of the stream. The small
+ * calls are sequential. `https` is `node:https` with a second connection for them. TCP uses BBR, except in the `-cubic`
+ * systems. {@link Link} lists what the emulated link needs. Run the suite on an idle machine, because a transfer slows
+ * down when its nodes wait for the CPU.
+ */
 export const transfersSuite: Suite = {
   cases: Object.keys(CASES),
   systems: ['addon', 'matrixai', 'tcp', 'https'],

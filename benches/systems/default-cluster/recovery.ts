@@ -20,6 +20,11 @@ export interface RecoverySetup {
  * Starts all processes of a cluster concurrently, leaves it idle, kills its leader and restarts all directors. The
  * scenario ends early, with `collapsed` as 1, if the cluster does not become healthy within 300 s in a phase.
  *
+ * Healthy means that all nodes are ready and registered, and that the client's calls and writes succeed within 2 s. On
+ * a small machine, the idle cluster alone takes much of the CPU time, so the result varies with the machine's speed.
+ * The cluster can also be unhealthy between the phases, because workers that have started together run their full
+ * garbage collections together.
+ *
  * `healthyMs` is the time from a phase's trigger to the beginning of its period of uninterrupted health, with a resolution of
  * 1 s. For the start, it includes `loadedMs`, the time until all workers have loaded the package. A phase's counts include its
  * wait for extended leases to shrink, and a node only once its start has succeeded. A failed start is retried after 1 s. Failed

@@ -20,6 +20,8 @@ export const DIRECT_PATH: LinkPath = { bitsPerSecond: 0, queueMs: 0, delayMs: 0,
 /**
  * Two network namespaces and the router between them, which is the program in `benches/peers/link`. The namespaces have no
  * names, so the kernel removes them when their last process exits.
+ *
+ * A link needs Go, and Linux with user namespaces, `/dev/net/tun` and the programs `unshare`, `nsenter` and `ip`.
  */
 export class Link {
   private readonly router: Child;
