@@ -46,7 +46,7 @@ const LEVEL = { level: constants.Z_BEST_SPEED };
 /** Returns the compressed payload, or `undefined` if compression saves little or nothing. */
 export function compressMessage(encoded: EncodedMessage, algorithm: CompressionAlgorithm): Buffer | undefined {
   const plain = joinedMessage(encoded);
-  if (plain.length > LARGE_BYTES && !compressesWell(plain)) return undefined;
+  if (plain.length > SAMPLED_BYTES && !compressesWell(plain)) return undefined;
   const compressed = algorithm === 'gzip' ? gzipSync(plain, LEVEL) : deflateRawSync(plain, LEVEL);
   return compressedPayload(plain, compressed, algorithm);
 }
@@ -72,9 +72,9 @@ function compressesWell(plain: Buffer): boolean {
 }
 
 const SAMPLES = 4;
-const SAMPLE_BYTES = 4_096;
+const SAMPLE_BYTES = 1_024;
 /** Above this size, compressing samples is much faster than compressing the whole message. */
-const LARGE_BYTES = 8 * SAMPLES * SAMPLE_BYTES;
+const SAMPLED_BYTES = 4 * SAMPLES * SAMPLE_BYTES;
 const WORTHWHILE_SHARE = 0.7;
 
 export function appendMessage(out: SendBuffer, encoded: EncodedMessage): void {
@@ -195,7 +195,7 @@ export class BackgroundCompressor {
 
   /** Whether a message should be compressed here. Small ones are not worth the overhead, and the queue is bounded. */
   accepts(sizeBytes: number): boolean {
-    return sizeBytes > LARGE_BYTES && this.waitingBytes + sizeBytes <= WAITING_BYTES_MAX;
+    return sizeBytes > BACKGROUND_BYTES && this.waitingBytes + sizeBytes <= WAITING_BYTES_MAX;
   }
 
   /**
@@ -226,6 +226,7 @@ function compressInThread(plain: Buffer, algorithm: CompressionAlgorithm): Promi
   });
 }
 
+const BACKGROUND_BYTES = 128 * 1024;
 /** Each chunk costs an event-loop iteration. */
 const THREAD_OPTIONS = { ...LEVEL, chunkSize: 256 * 1024 };
 /** Bounds the queue. Beyond this, messages are compressed synchronously. */

@@ -13,8 +13,9 @@ describe('a large message', () => {
   });
 
   it('is left as it is when compression would take long and save little', () => {
-    const random = randomBytes(750_000);
-    expect([packedBytes(random), packedBytes(random.toString('base64'))]).to.deep.equal([undefined, undefined]);
+    for (const random of [randomBytes(20_000), randomBytes(750_000)]) {
+      expect([packedBytes(random), packedBytes(random.toString('base64'))]).to.deep.equal([undefined, undefined]);
+    }
   });
 
   it('has the same payload when it is compressed in the background, where only some may wait', async () => {
