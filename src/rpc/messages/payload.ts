@@ -226,6 +226,7 @@ function compressInThread(plain: Buffer, algorithm: CompressionAlgorithm): Promi
   });
 }
 
+/** A smaller message is not worth a trip to another thread. */
 const BACKGROUND_BYTES = 128 * 1024;
 /** Each chunk costs an event-loop iteration. */
 const THREAD_OPTIONS = { ...LEVEL, chunkSize: 256 * 1024 };
