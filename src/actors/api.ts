@@ -20,7 +20,7 @@ export interface Actor<State> {
    * answered only after that. A class instance becomes plain data, as in a message.
    *
    * Objects from `actor.state` stay part of it, and any other is copied. Afterwards, continue with either the copy or the original.
-   * Changing one and saving the other fails with `FAILED_PRECONDITION`.
+   * Changing one and saving the other fails with `FAILED_PRECONDITION`, but a spread of the other can pass as an intended replacement.
    *
    * @throws RpcError `ACTOR_LOST` when the actor has another owner or the outcome is unknown; the actor is deactivated. After any
    * other error, such as `KV_TOO_LARGE` or `KV_FULL`, nothing has changed.

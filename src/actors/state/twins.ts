@@ -14,7 +14,8 @@ interface Twin {
  */
 export class Twins {
   private readonly originals = new Map<unknown, Twin>();
-  private readonly copies = new Map<object, Twin[]>();
+  /** The latest copy of each original. It has replaced the earlier ones in the state. */
+  private readonly copies = new Map<object, Twin>();
 
   add(copy: object, original: object): void {
     // The parts of plain data have their own twins. A class instance is converted as a whole, so it is compared as a whole.
@@ -23,8 +24,7 @@ export class Twins {
     this.originals.set(copy, { object: original, contents });
     // A frozen object is a constant, which a handler saves again to reset the state.
     if (Object.isFrozen(original)) return;
-    const twin = { object: copy, contents: plain === undefined ? contents : ownContentsOf(copy) };
-    this.copies.getOrInsert(original, []).push(twin);
+    this.copies.set(original, { object: copy, contents: plain === undefined ? contents : ownContentsOf(copy) });
   }
 
   /** @throws RpcError `FAILED_PRECONDITION` if a part of `state` lacks a change to its original or its copy */
@@ -33,9 +33,8 @@ export class Twins {
     deepCopy(state, { onCopy: (_, part) => parts.add(part) });
     for (const part of parts) {
       this.checkSuccessor(part, part);
-      for (const copy of this.copies.get(part) ?? []) {
-        if (!parts.has(copy.object) && lacksChange(part, copy)) throw changedCopy();
-      }
+      const copy = this.copies.get(part);
+      if (copy !== undefined && !parts.has(copy.object) && lacksChange(part, copy)) throw changedCopy();
     }
   }
 
@@ -80,5 +79,8 @@ function changedOriginal(): RpcError {
 
 function changedCopy(): RpcError {
   const problem = 'an object is saved again, but lacks a change to its copy in the state';
-  return clusterError('FAILED_PRECONDITION', `${problem}; save actor.state, or a clone to discard the change`);
+  return clusterError(
+    'FAILED_PRECONDITION',
+    `${problem}; save actor.state, or a structuredClone to discard the change`,
+  );
 }
