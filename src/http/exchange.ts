@@ -161,6 +161,11 @@ export class HttpExchange {
 
   /** Returns the error for the HTTP client, and logs what it withholds. */
   failure(thrown: unknown): RpcError {
+    const error = this.withhold(thrown);
+    return error.maybeExecuted && !this.isPrepared ? error.copy({ maybeExecuted: false }) : error;
+  }
+
+  private withhold(thrown: unknown): RpcError {
     if (this.isPastDeadline(thrown)) this.expire();
     const original = this.cause ?? thrown;
     const error = publicError(original);
@@ -174,7 +179,7 @@ export class HttpExchange {
     }
     const logged = { failureId: newFailureId(systemRandom), ...loggedFailureOf(error) };
     logger.warn({ ...fields, ...logged }, 'a gateway call failed');
-    return error.copy({ ...logged, maybeExecuted: error.maybeExecuted && this.isPrepared });
+    return error.copy(logged);
   }
 
   private startDeadline(header: string): void {

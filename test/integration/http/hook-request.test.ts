@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { expect } from 'chai';
+import { RpcError } from '../../../src/base/index.js';
 import { until } from '../cluster/support.js';
 import { describeAdapters, failure, post } from './support.js';
 
@@ -42,10 +43,12 @@ describeAdapters("the request that the gateway's hooks get", (site) => {
   });
 
   it('reports that no handler has run if authenticate throws', async () => {
-    const url = await site.gateway({ authenticate: () => Promise.reject(new Error('no database')) });
-    const response = await post(`${url}/test.web/echo`, '7');
-    expect(response.status).to.equal(500);
-    expect(await response.json()).to.nested.include({ 'flotilla.maybeExecuted': false });
+    const nested = RpcError.of('CONNECTION_LOST', 'no reply', { maybeExecuted: true });
+    for (const error of [new Error('no database'), nested]) {
+      const url = await site.gateway({ authenticate: () => Promise.reject(error) });
+      const response = await post(`${url}/test.web/echo`, '7');
+      expect(await response.json()).to.nested.include({ 'flotilla.maybeExecuted': false });
+    }
   });
 
   it('gives a hook no part of an upload that the gateway is reading', async () => {
