@@ -1,3 +1,4 @@
+import { SIMULATION_HEAP } from '../support/simulation-heap.js';
 import { type FileResult, fileFailure } from './messages.js';
 import { mayRetry } from './retries.js';
 import { isDeterministic, isExclusive, isLong, needsOwnProcess, testTimeoutMs } from './test-files.js';
@@ -52,7 +53,7 @@ export async function runFiles(files: readonly string[], options: ScheduleOption
  */
 async function runInOneProcess(queue: string[], priority: Priority, options: ScheduleOptions): Promise<FileResult> {
   const { grep, onResult } = options;
-  const child = new TestProcess(priority);
+  const child = new TestProcess(priority, queue.every(isDeterministic) ? SIMULATION_HEAP : []);
   const files: string[] = [];
   let result: FileResult;
   do {

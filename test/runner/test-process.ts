@@ -15,9 +15,9 @@ export class TestProcess {
   /** Resolves to the exit code or the signal. */
   private readonly exited: Promise<number | string>;
 
-  constructor(priority: Priority) {
+  constructor(priority: Priority, nodeFlags: readonly string[]) {
     // Unlike `os.setPriority` on Linux, `nice` covers all threads.
-    const [program, ...args] = [...(priority === 'low' ? LOW_PRIORITY : []), process.execPath, CHILD];
+    const [program, ...args] = [...(priority === 'low' ? LOW_PRIORITY : []), process.execPath, ...nodeFlags, CHILD];
     this.child = spawn(program!, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
     this.exited = once(this.child, 'exit').then(([code, signal]) => code ?? signal);
   }

@@ -1,5 +1,6 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { availableParallelism } from 'node:os';
+import { SIMULATION_HEAP } from '../support/simulation-heap.js';
 
 /** The result of one seed. */
 export interface SeedResult {
@@ -44,7 +45,7 @@ export async function runSeeds({ program, args = [], first, count, onResult, goe
   };
   const work = async (): Promise<void> => {
     for (let seed = nextSeed(); seed !== undefined; seed = nextSeed()) {
-      const child = fork(program, args, { execArgv: [...process.execArgv, ...HEAP] });
+      const child = fork(program, args, { execArgv: [...process.execArgv, ...SIMULATION_HEAP] });
       children.add(child);
       await runProcess(child, seed, nextSeed, onDone).finally(() => children.delete(child));
     }
@@ -91,7 +92,5 @@ function runProcess(
   });
 }
 
-/** A cluster becomes garbage after 0.5 s. A larger young generation copies fewer of its objects before then. */
-const HEAP = ['--min-semi-space-size=32', '--max-semi-space-size=64'];
 /** A process exits after this many seeds, in case simulations leak. The first 50 take twice as long. */
 const SEEDS_PER_PROCESS = 1000;
