@@ -20,22 +20,20 @@ function service(handler: string): string {
 describe('directors that lose their quorum and are then all restarted', () => {
   let browser: TestBrowser;
   let cluster: WatchedCluster;
-  let startedMs: number;
   let lostMs: number;
 
   before(async function () {
     const started = await TestBrowser.start();
     if (started === undefined) skip(this, 'Chromium is neither on PATH nor in CHROME_PATH');
     browser = started;
-    startedMs = Date.now();
     cluster = await WatchedCluster.start(browser, IDS);
     const { directors } = cluster;
     await Promise.all([
       cluster.startWorker('w1', '--service', directors.sandbox.file('sick.mjs', service('throw new Error("sick");'))),
       cluster.startWorker('w2', '--service', directors.sandbox.file('well.mjs', service('return 1;'))),
     ]);
-    const leader = (await directors.led())?.leader;
-    await using client = await cluster.connect(IDS.find((id) => id !== leader));
+    await directors.output(['member', 'transfer', 'd1']);
+    await using client = await cluster.connect('d2');
     const admin = await directors.client();
     await directors.output(['keys', 'rotate', '--tickets']);
     await until(async () => {
@@ -48,10 +46,11 @@ describe('directors that lose their quorum and are then all restarted', () => {
       return events.some(({ id, text }) => text === EJECTION && id.startsWith('c'));
     });
     await Promise.all([directors.kill('d2'), directors.kill('d3')]);
-    lostMs = Date.now();
+    // The leader appends to its log until it notices the loss, and those entries are committed after the restart.
     await until(
       async () => (await admin.status(directors.address('d1'), { timeoutMs: 30_000 })).groups[0]?.leader === undefined,
     );
+    lostMs = Date.now();
     await directors.kill('d1');
     await sleep(OUTAGE_MS);
     await cluster.startDirectors();
@@ -75,7 +74,8 @@ describe('directors that lose their quorum and are then all restarted', () => {
     await until(async () => (await cluster.status()).events?.some(({ type }) => type === 'outage') === true);
     const { events = [] } = await cluster.status();
     expect(events.map(({ text }) => text)).to.include(EJECTION);
+    const ejection = events.find(({ text }) => text === EJECTION)!;
     const outage = events.find(({ type }) => type === 'outage');
-    expect(outage?.atMs).to.be.within(startedMs, lostMs);
+    expect(outage?.atMs).to.be.within(ejection.atMs, lostMs);
   });
 });
