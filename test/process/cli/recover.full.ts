@@ -33,6 +33,8 @@ describe('three directors of which two lose their machines under load', () => {
     const lease = await metadata.lease(60_000);
     await metadata.put('leased', 'value', { lease });
     const { revision } = await metadata.put('plain', 'value');
+    // A follower could lag behind the other two by any number of writes.
+    await directors.output(['member', 'transfer', 'd1']);
     const writer = new SteadyWriter(metadata);
     await writer.writes(200);
 

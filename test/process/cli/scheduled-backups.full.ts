@@ -33,14 +33,19 @@ describe('scheduled backups of real directors', () => {
     }
   }
 
+  async function backupAfter(sinceMs: number) {
+    const { backups } = await statusUntil((status) => (status.backups?.last?.atMs ?? 0) > sinceMs);
+    return backups!.last!;
+  }
+
   it('are verified, and another cluster is restored from one', async () => {
     await Promise.all(IDS.map((id) => launch(id)));
     const put = await directors.output(['kv', 'put', 'greeting', 'hello', '--json']);
     const { revision } = JSON.parse(put) as { revision: number };
     expect(revision).to.be.above(0);
-    const writtenMs = Date.now();
-    const { backups } = await statusUntil((status) => (status.backups?.last?.atMs ?? 0) > writtenMs + 1_000);
-    const maker = backups?.last?.director ?? '';
+    // The first backup that ends after the write may have begun before it.
+    const first = await backupAfter(Date.now());
+    const { director: maker } = await backupAfter(first.atMs);
 
     const [file = ''] = filesOf(maker)
       .filter((name) => name.endsWith('.backup'))

@@ -35,9 +35,8 @@ describe('the dashboard in a browser', () => {
     );
     const service = directors.sandbox.file('sick.mjs', SICK);
     await Promise.all([startWorker('w1', '--service', service), startWorker('w2', '--tags', 'zone=b,odd=a\u202eb')]);
-    // The page of a follower survives the death of the leader.
-    const leader = (await directors.led())?.leader;
-    page = await browser.open(urls.get(IDS.find((id) => id !== leader) ?? '') ?? '');
+    await directors.output(['member', 'transfer', 'd1']);
+    page = await browser.open(urls.get('d2') ?? '');
   });
 
   after(async () => {
@@ -217,12 +216,13 @@ describe('the dashboard in a browser', () => {
   });
 
   it('shows a new leader, and which director is missing', async () => {
-    const before = (await directors.led())?.leader ?? '';
-    await directors.kill(before);
-    await text('.events', new RegExp(`(?!${before})d\\d leads group metadata in term`));
-    await text('.verdict', new RegExp(`director ${before} .*does not answer`));
+    // An election may have made the page's own director the leader.
+    await directors.output(['member', 'transfer', 'd1']);
+    await directors.kill('d1');
+    await text('.events', /d[23] leads group metadata in term/);
+    await text('.verdict', /director d1 .*does not answer/);
     const leader = await page.locator('.map .leader text').first().textContent();
-    expect(IDS.filter((id) => id !== before)).to.include(leader);
+    expect(leader).to.be.oneOf(['d2', 'd3']);
   });
 
   it('has no errors in the console, and contacts no other server', () => {
@@ -232,8 +232,7 @@ describe('the dashboard in a browser', () => {
   });
 
   it('stays live without a quorum, and says why the jobs are out of date', async () => {
-    const other = [...directors.running.keys()].find((id) => urls.get(id) !== page.url());
-    await directors.kill(other ?? '');
+    await directors.kill('d3');
     await text('#jobs > .out-of-date', 'Out of date: the directors have no leader');
     await text('.verdict', 'no leader of group metadata');
     await text('.source', 'live from');

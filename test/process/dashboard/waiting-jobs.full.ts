@@ -70,8 +70,6 @@ describe('waiting jobs in the dashboard and on the command line', () => {
   let directors: Directors;
   let client: ClusterClient;
   let page: Page;
-  let leader: string;
-  let follower: string;
 
   before(async function () {
     const started = await TestBrowser.start();
@@ -93,10 +91,9 @@ describe('waiting jobs in the dashboard and on the command line', () => {
     await workers[0]?.sees(/^flotilla: ready role=worker/m);
     const tls = await ensureNodeCertificate({ dir: join(sandbox.dir, 'certs'), role: 'client', id: 'client' });
     client = await ClusterClient.connect({ ...PATIENT_CLIENT_TIMEOUTS, directors: addresses, tls });
+    await directors.output(['member', 'transfer', 'd1']);
     await holdJobs();
-    leader = (await directors.led())?.leader ?? '';
-    follower = ids.find((id) => id !== leader) ?? '';
-    page = await browser.open(urls.get(follower) ?? '');
+    page = await browser.open(urls.get('d2') ?? '');
   });
 
   after(async () => {
@@ -200,17 +197,19 @@ describe('waiting jobs in the dashboard and on the command line', () => {
     const [before, ...others] = stuckIn(await statusWhen(() => true));
     expect([before?.what, ...others]).to.deep.equal([STUCK]);
 
-    await directors.kill(leader);
+    // An election may have made another director the leader.
+    await directors.output(['member', 'transfer', 'd1']);
+    await directors.kill('d1');
     const [after] = stuckIn(await statusWhen(({ jobBacklogs }) => jobBacklogs !== undefined));
     expect(after?.what).to.equal(STUCK);
     const { submittedAtMs } = (await jobs(client).method('video.old').get('held').status())!;
     expect(after?.sinceMs).to.be.closeTo(submittedAtMs, 1_000);
-    await text('.problems', new RegExp(`director ${leader} .*which no worker serves`, 's'));
+    await text('.problems', /director d1 .*which no worker serves/s);
     await photograph('new-leader');
   });
 
   it('does not present the jobs as fine without a leader', async () => {
-    await directors.kill(ids.find((id) => id !== leader && id !== follower) ?? '');
+    await directors.kill('d3');
     await text('.problems', 'jobs may be stuck');
     await text('#jobs', 'out of date');
     await text('#queues', 'jobs are not counted');
