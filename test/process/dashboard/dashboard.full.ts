@@ -219,7 +219,9 @@ describe('the dashboard in a browser', () => {
     // An election may have made the page's own director the leader.
     await directors.output(['member', 'transfer', 'd1']);
     await directors.kill('d1');
-    await text('.events', /d[23] leads group metadata in term/);
+    let elected = await directors.led();
+    while (elected?.leader === undefined) elected = await directors.led();
+    await text('.events', `${elected.leader} leads group metadata in term ${elected.term}`);
     await text('.verdict', /director d1 .*does not answer/);
     const leader = await page.locator('.map .leader text').first().textContent();
     expect(leader).to.be.oneOf(['d2', 'd3']);
