@@ -1,5 +1,11 @@
 import { expect } from 'chai';
-import { type EarlyFailure, mayFailEarly, reachableWorker } from './early-failures.js';
+import {
+  type EarlyFailure,
+  isExplainedBySuspension,
+  mayFailEarly,
+  reachableWorker,
+  type Suspension,
+} from './early-failures.js';
 
 type Reason = EarlyFailure['error']['reason'];
 
@@ -49,6 +55,32 @@ describe('the chaos verdict on an idempotent call that fails before its deadline
     expect(isExcused([lost, lost])).to.equal(false);
     expect(isExcused([lost, lost], { endedWorkers: 2 })).to.equal(true);
     expect(isExcused([lost, lost, lost])).to.equal(true);
+  });
+});
+
+describe('the chaos verdict on a call that is shed 2 s after its start, with 3 s left', () => {
+  const isExplained = (...suspensions: Suspension[]) =>
+    isExplainedBySuspension({ timeoutMs: 5_000, leftMs: 3_000 }, suspensions, 20_000);
+
+  it('accepts it if the worker was suspended for a second during the call', () => {
+    expect(isExplained({ startMs: 17_500, endMs: 18_500 })).to.equal(true);
+    expect(isExplained({ startMs: 19_000 })).to.equal(true);
+  });
+
+  it('accepts it if the worker was starved for that long', () => {
+    const periods = [16_000, 16_500, 17_000, 17_500].map((startMs) => ({ startMs, endMs: startMs + 300 }));
+    expect(isExplained(...periods)).to.equal(true);
+  });
+
+  it('rejects it without a suspension, or after a short one', () => {
+    expect(isExplained()).to.equal(false);
+    expect(isExplained({ startMs: 18_000, endMs: 18_900 })).to.equal(false);
+  });
+
+  it('rejects it if the worker had recovered from its long suspension', () => {
+    const long = { startMs: 8_000, endMs: 16_900 };
+    expect(isExplained(long)).to.equal(false);
+    expect(isExplained(long, { startMs: 19_000, endMs: 19_300 })).to.equal(false);
   });
 });
 

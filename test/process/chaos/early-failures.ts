@@ -38,6 +38,33 @@ export function isShedWithoutOverload({ error, sawOverload }: EndedCall): boolea
   return error !== undefined && isShed(error) && sawOverload !== true;
 }
 
+/** A period in which a process was not allowed to run. */
+export interface Suspension {
+  readonly startMs: number;
+  endMs?: number;
+}
+
+/**
+ * Whether the suspensions of a worker explain why it has just shed a call with more than {@link SHED_SLACK_MS} left. It expects
+ * a call to take as long as its recent calls, or twice as long if they were late, and a suspension makes those slow.
+ */
+export function isExplainedBySuspension(
+  { timeoutMs, leftMs = 0 }: Pick<EndedCall, 'timeoutMs' | 'leftMs'>,
+  suspensions: readonly Suspension[],
+  nowMs: number,
+): boolean {
+  const startedMs = nowMs - (timeoutMs - leftMs);
+  // A starved worker is suspended repeatedly, and one handler can span all of those periods.
+  let suspendedMs = 0;
+  let sinceMs = startedMs;
+  for (const { startMs, endMs = nowMs } of suspensions.toReversed()) {
+    if (endMs < sinceMs - CATCH_UP_MS) break;
+    suspendedMs += endMs - startMs;
+    sinceMs = Math.min(sinceMs, startMs);
+  }
+  return leftMs <= SHED_SLACK_MS + 2 * suspendedMs;
+}
+
 /** A worker's current process. */
 export interface WorkerProcess {
   readonly id: string;
@@ -62,6 +89,10 @@ export function reachableWorker(
   );
 }
 
+/** The time that a shed call may have left: twice the longest handler, a round trip and the worker's margin. */
+export const SHED_SLACK_MS = 1_000;
+/** The time in which a resumed worker starts the calls that have piled up. */
+const CATCH_UP_MS = 1_000;
 const CONNECTION_ERRORS = ['CONNECTION_LOST', 'NOT_CONNECTED', 'CONNECT_FAILED'];
 /** The default of `retry.attemptsMax`. */
 const ATTEMPTS_MAX = 3;

@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url';
 import type { DirectorOptions } from '../../../src/index.js';
 import { threadsOf } from '../../support/processes.js';
 import { imageOf } from './disk/durable-image.js';
+import type { Suspension } from './early-failures.js';
 import type { DirectorState, NodePlan, Question, Ready } from './node-process.js';
 
 /** A director or worker process into which faults can be injected. It is restarted when it exits on its own. */
@@ -17,6 +18,8 @@ export class ChaosNode {
   formation: Pick<DirectorOptions, 'peers' | 'join'> = {};
   /** When its processes were killed or terminated, by `performance.now()`. */
   readonly stoppedMs: number[] = [];
+  /** When it was paused or starved, by `performance.now()`. */
+  readonly suspensions: Suspension[] = [];
   /**
    * The worker instances that a client may have seen draining: the last one that was terminated, and all earlier ones,
    * because their stale records lead to the same address.
@@ -125,11 +128,13 @@ export class ChaosNode {
   }
 
   pause(): void {
+    this.suspensions.push({ startMs: performance.now() });
     this.child?.kill('SIGSTOP');
   }
 
   resume(): void {
     clearTimeout(this.starving);
+    for (const suspension of this.suspensions) suspension.endMs ??= performance.now();
     this.child?.kill('SIGCONT');
   }
 
@@ -140,7 +145,7 @@ export class ChaosNode {
       this.starving = setTimeout(run, periodMs * 0.95);
     };
     const run = (): void => {
-      this.child?.kill('SIGCONT');
+      this.resume();
       this.starving = setTimeout(rest, periodMs * 0.05);
     };
     rest();

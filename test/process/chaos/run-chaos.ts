@@ -5,7 +5,13 @@ import { join } from 'node:path';
 import { Prng } from '../../../src/base/index.js';
 import { isShed } from '../../../src/rpc/index.js';
 import { ChaosCluster, idsOf } from './chaos-cluster.js';
-import { isShedWithoutOverload, mayFailEarly, reachableWorker } from './early-failures.js';
+import {
+  isExplainedBySuspension,
+  isShedWithoutOverload,
+  mayFailEarly,
+  reachableWorker,
+  SHED_SLACK_MS,
+} from './early-failures.js';
 import { FAULT_KINDS, type FaultKind, Faults } from './faults.js';
 import { Health } from './health.js';
 import { INCIDENT_KINDS, type IncidentKind, Incidents } from './incidents.js';
@@ -247,7 +253,10 @@ class ChaosRun {
     const endedWorkers = this.endedWorkers(timeoutMs);
     // In an overload, a call that is shed shortly before its deadline is judged like a timeout.
     const isOutOfTime = leftMs <= (isShed(error) ? SHED_SLACK_MS : TIMER_SLACK_MS);
-    if (!isOutOfTime && !mayFailEarly({ error, activeInstances, drainedInstances, endedWorkers })) {
+    // The error does not name the worker. Such a call must still move to a healthy one, which is checked below.
+    const mayBeShed =
+      isShed(error) && workers.some(({ suspensions }) => isExplainedBySuspension(call, suspensions, performance.now()));
+    if (!isOutOfTime && !mayBeShed && !mayFailEarly({ error, activeInstances, drainedInstances, endedWorkers })) {
       this.fail(`the idempotent call ${id} (${method}) failed with ${Math.round(leftMs)} ms left: ${why}`);
     }
     if (isOutOfTime && (timeoutMs < PATIENT_MS || this.clock.nowMs - startedMs < timeoutMs * 0.9)) return;
@@ -379,7 +388,6 @@ const WRITE_MS = 15_000;
 const BACK_MS = 30_000;
 /** The longest timeout, plus a margin. */
 const LAST_MS = PATIENT_MS + 10_000;
-const SHED_SLACK_MS = 1_000;
 /** A job's lease, the leader's margin, and a new attempt. */
 const JOBS_MS = 45_000;
 const ACTOR_PERMISSIONS = ['read', 'write', 'watch'].map((verb) => `${verb}:flotilla/actors/list/*`);
