@@ -113,8 +113,8 @@ export class LoadShedder {
     // The call belongs to a burst that found the queue idle, so the losses before it prove nothing.
     if (this.hadSpareCapacityFor(call) && this.missedAtMs <= this.spareAtMs) return 0;
     const roundTripMs = call.roundTripMs ?? 0;
-    if (this.losses <= ISOLATED_LOSSES_MAX) return durations.quantileMs(0) + roundTripMs;
-    return durations.quantileMs(0.75) + roundTripMs + Math.min(MARGIN_MS_MAX, MARGIN_SHARE * timeoutOf(call));
+    if (this.losses <= ISOLATED_LOSSES_MAX) return durations.estimateMs(0) + roundTripMs;
+    return durations.estimateMs(0.75) + roundTripMs + Math.min(MARGIN_MS_MAX, MARGIN_SHARE * timeoutOf(call));
   }
 }
 
@@ -147,13 +147,16 @@ class RecentDurations {
     this.sortedMs = undefined;
   }
 
-  quantileMs(quantile: number): number {
+  /** Returns a quantile, unless the last few calls were all much faster: then a slow period, such as a stall, has ended. */
+  estimateMs(quantile: number): number {
     this.sortedMs ??= new Float64Array(this.samplesMs).sort();
-    return this.sortedMs[Math.floor(quantile * this.sortedMs.length)] ?? 0;
+    const quantileMs = this.sortedMs[Math.floor(quantile * this.sortedMs.length)] ?? 0;
+    return Math.min(quantileMs, 2 * Math.max(0, ...this.samplesMs.slice(-LAST_SAMPLES)));
   }
 }
 
 const SAMPLES = 32;
+const LAST_SAMPLES = 4;
 /** Losses are frequent when they exceed this rate per successful call by more than a few isolated ones. */
 const TOLERATED_LOSS_RATE = 0.05;
 const ISOLATED_LOSSES_MAX = 2;

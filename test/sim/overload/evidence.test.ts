@@ -38,6 +38,32 @@ describe('the evidence for shedding a call', () => {
     });
   }
 
+  for (const kind of ['limited', 'batched'] as const) {
+    it(`does not include the ${kind} calls of a starved worker, once that runs again`, async () => {
+      const loaded = await LoadedCluster.start('stall', 1, { lease: { ttlMs: 60_000 }, gossip: { suspicionMult: 60 } });
+      const client = await loaded.client();
+      const { clock } = loaded.cluster;
+      const worker = loaded.cluster.process(loaded.workers[0]!);
+      loaded.offer(0.5 * CAPACITY, 8_000, () =>
+        loaded.call(client, kind, { timeoutMs: loaded.calls.length % 4 === 0 ? 5_000 : 3_000 }),
+      );
+      await clock.advance(2_000);
+      for (let second = 0; second < 4; second += 1) {
+        worker.pause();
+        await clock.advance(950);
+        worker.resume();
+        await clock.advance(50);
+      }
+      const recoveredMs = loaded.nowMs;
+      await loaded.finish(2_000);
+      const shed = loaded.calls.filter(
+        ({ error, endedMs }) => error?.reason === 'OVERLOADED' && endedMs! >= recoveredMs,
+      );
+      expect(failures(loaded.calls)).to.have.length.above(10);
+      expect(failures(shed.filter(({ deadlineMs, endedMs }) => deadlineMs - endedMs! > 1_000))).to.deep.equal([]);
+    });
+  }
+
   it('does not include the calls of another method of an actor', async () => {
     const loaded = await LoadedCluster.start('methods');
     const client = await loaded.client();

@@ -40,6 +40,19 @@ describe('CallGroups', () => {
     expect(group.neededMs(later, 5_010)).to.be.below(200);
   });
 
+  it('lowers its estimate after a few fast calls in a row, and raises it again after a slow one', () => {
+    const group = new CallGroups().of('render', 'key');
+    for (let count = 0; count < 32; count += 1) group.onEnd(call, 200, 1_000);
+    const later = { startedAtMs: 1_000, deadlineMs: 2_000 };
+    const neededAfter = (...durationsMs: number[]) => {
+      for (const durationMs of durationsMs) group.onEnd(later, 1_900 - durationMs, 1_900);
+      return group.neededMs(later, 1_900);
+    };
+    expect(neededAfter(10, 10)).to.be.above(800);
+    expect(neededAfter(10, 10)).to.be.below(200);
+    expect(neededAfter(800)).to.be.above(800);
+  });
+
   it('forgets an estimate by which no call can run', () => {
     const group = new CallGroups().of('render', 'key');
     for (let count = 0; count < 3; count += 1) group.onEnd(call, 200, 1_000);
