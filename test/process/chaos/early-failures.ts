@@ -45,8 +45,8 @@ export interface Suspension {
 }
 
 /**
- * Whether the suspensions of a worker explain why it has just shed a call with more than {@link SHED_SLACK_MS} left. It expects
- * a call to take as long as its recent calls, or twice as long if they were late, and a suspension makes those slow.
+ * Whether the suspensions of a worker explain why it has just shed a call with more than {@link SHED_SLACK_MS} left. A worker
+ * expects a call to take as long as its recent calls, or twice as long if they were late, and a suspension makes those slow.
  */
 export function isExplainedBySuspension(
   { timeoutMs, leftMs = 0 }: Pick<EndedCall, 'timeoutMs' | 'leftMs'>,

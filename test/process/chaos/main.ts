@@ -57,7 +57,7 @@ const report = await runChaos({
   onProgress: print,
 });
 const { rounds, faults, operations, calls, locks, failures, undecided, writeAfterMs, backAfterMs, lostMs } = report;
-const { actorCalls, jobs, tcpChunks, violation, dir } = report;
+const { actorCalls, jobs, shedInSuspension, tcpChunks, violation, dir } = report;
 const listed = (counts: Readonly<Record<string, number>>): string =>
   Object.entries(counts)
     .sort(([, a], [, b]) => b - a)
@@ -65,6 +65,7 @@ const listed = (counts: Readonly<Record<string, number>>): string =>
     .join(', ') || 'none';
 print(`faults: ${listed(faults)}`);
 print(`failures: ${listed(failures)}`);
+if (shedInSuspension > 0) print(`${shedInSuspension} calls were shed early because a worker was suspended`);
 if (tcpChunks.all > 0) print(`TCP: ${tcpChunks.all} chunks, of which faults delayed ${tcpChunks.delayed}`);
 print(`after them, a write succeeded within ${writeAfterMs} ms, and everything was back within ${backAfterMs} ms`);
 if (lostMs > LOST_MS) print(`the machine was too busy for ${Math.round(lostMs / 1_000)} s, which do not count`);

@@ -65,6 +65,8 @@ export interface ChaosReport {
   readonly lostMs: number;
   /** Chunks of TCP connections between the nodes and clients, and those of them that hit a fault. */
   readonly tcpChunks: { readonly all: number; readonly delayed: number };
+  /** Idempotent calls that were shed so early that only the suspension of a worker explains it. */
+  readonly shedInSuspension: number;
   /** The first violated guarantee. */
   readonly violation: string | undefined;
   /** Where the logs and the data of a failed run are. */
@@ -100,6 +102,7 @@ class ChaosRun {
   private rounds = 0;
   /** What the current round does, for the report of a violation. */
   private activity = 'the start';
+  private shedInSuspension = 0;
   private writeAfterMs = 0;
   private backAfterMs = 0;
   private useSinceMs = 0;
@@ -226,6 +229,7 @@ class ChaosRun {
       writeAfterMs: Math.round(this.writeAfterMs),
       backAfterMs: Math.round(this.backAfterMs),
       lostMs: Math.round(this.clock.lostMs),
+      shedInSuspension: this.shedInSuspension,
       tcpChunks: cluster.network.tcpChunks,
     };
   }
@@ -253,11 +257,13 @@ class ChaosRun {
     const endedWorkers = this.endedWorkers(timeoutMs);
     // In an overload, a call that is shed shortly before its deadline is judged like a timeout.
     const isOutOfTime = leftMs <= (isShed(error) ? SHED_SLACK_MS : TIMER_SLACK_MS);
-    // The error does not name the worker. Such a call must still move to a healthy one, which is checked below.
-    const mayBeShed =
-      isShed(error) && workers.some(({ suspensions }) => isExplainedBySuspension(call, suspensions, performance.now()));
-    if (!isOutOfTime && !mayBeShed && !mayFailEarly({ error, activeInstances, drainedInstances, endedWorkers })) {
-      this.fail(`the idempotent call ${id} (${method}) failed with ${Math.round(leftMs)} ms left: ${why}`);
+    if (!isOutOfTime && !mayFailEarly({ error, activeInstances, drainedInstances, endedWorkers })) {
+      // The error does not name the worker. Such a call must still move to a healthy one, which is checked below.
+      const wasSuspended = workers.some(({ suspensions }) =>
+        isExplainedBySuspension(call, suspensions, performance.now()),
+      );
+      if (isShed(error) && wasSuspended) this.shedInSuspension += 1;
+      else this.fail(`the idempotent call ${id} (${method}) failed with ${Math.round(leftMs)} ms left: ${why}`);
     }
     if (isOutOfTime && (timeoutMs < PATIENT_MS || this.clock.nowMs - startedMs < timeoutMs * 0.9)) return;
     const worker = workers.find(({ id: one }) => this.majoritySinceMs(one) < startedMs - SETTLED_MS);
