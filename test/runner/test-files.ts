@@ -28,9 +28,12 @@ export function isDeterministic(file: string): boolean {
   return !/^test\/(?:integration|process)\//.test(file);
 }
 
-/** Whether the file judges a whole cluster under load, so that no other socket test may run alongside it. */
+/**
+ * Whether no other socket test may run alongside the file. Most of these judge a whole cluster under load. The rollback keeps
+ * its load running until it ends, so it uses more CPU time the longer it has to wait for a core.
+ */
 export function isExclusive(file: string): boolean {
-  return /^test\/process\/(?:application|chaos|demo|soak)\/.*\.full\.ts$/.test(file);
+  return /^test\/process\/(?:(?:application|chaos|demo|soak)\/.*|upgrade\/rollback)\.full\.ts$/.test(file);
 }
 
 /** Whether the file takes minutes, so that it would still run after all others if it started late. */
