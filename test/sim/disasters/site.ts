@@ -44,7 +44,7 @@ export class Site {
   /** Stops all directors, with SIGTERM or SIGKILL. */
   async stop({ isPolite }: { readonly isPolite: boolean }): Promise<void> {
     const { world } = this;
-    const drains = isPolite ? world.directors.map(({ director }) => director?.drain({ timeoutMs: 1_000 })) : [];
+    const drains = isPolite ? world.directors.map((director) => director.drain(1_000)) : [];
     await world.finish('the drain of the directors', Promise.all(drains));
     for (const director of world.directors) director.kill();
     world.current.stoppedMs = world.nowMs;

@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { PROJECT_ROOT } from '../../unit/project/project-root.js';
+import { simulateDisasters } from '../disasters/simulate.js';
 import { simulateFamilies } from '../families/simulate.js';
 import { simulateProgram } from '../programs/simulate.js';
 import { simulate } from '../raft/simulate.js';
@@ -20,6 +21,7 @@ interface Regression {
 const SIMULATIONS = {
   raft: async (seed: number) => (await simulate({ seed })).events,
   clusters: async (seed: number) => (await simulateWhole({ seed })).calls,
+  disasters: async (seed: number) => (await simulateDisasters(seed)).writes,
   programs: async (seed: number) => (await simulateProgram(seed)).calls.length,
   families: async (seed: number) => (await simulateFamilies(seed)).runs,
 };

@@ -95,8 +95,6 @@ export abstract class Machine {
   restart(): void {
     const life = this.lives;
     if (!this.isUp || this.isDraining) return;
-    this.isDraining = true;
-    this.noteHealth();
     let hasEnded = false;
     const end = (): void => {
       hasEnded = true;
@@ -105,9 +103,16 @@ export abstract class Machine {
       this.world.after(RESTART_MS, () => this.start());
     };
     this.world.expectEnd(this, this.drainMs + CLOSE_MS, 'the end', () => hasEnded);
-    this.finish(this.drainMs).then(end, (error: unknown) =>
+    this.drain(this.drainMs).then(end, (error: unknown) =>
       this.world.checks.fail(`${this.id} cannot end: ${String(error)}`),
     );
+  }
+
+  /** Shuts the node down as on SIGTERM. Its process remains until {@link kill}. */
+  drain(timeoutMs: number): Promise<unknown> {
+    this.isDraining = this.isUp;
+    this.noteHealth();
+    return this.finish(timeoutMs);
   }
 
   /** The node leaves the cluster permanently. */
