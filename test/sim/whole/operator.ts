@@ -1,6 +1,7 @@
 import type { ClusterAdmin } from '../../../src/admin/index.js';
 import { DirectorMachine } from './director-machine.js';
 import { KNOWN_MS } from './limits.js';
+import { togetherSinceMs } from './majority.js';
 import type { World } from './world.js';
 
 /** An operator who replaces directors during faults. Each admin request is retried until it succeeds. */
@@ -52,10 +53,18 @@ export class Operator {
     world.directors.push(machine);
     machine.start();
     await this.repeat(`promote ${id}`, (admin, options) => admin.promoteDirector(id, options));
+    while (world.directors.length === 2 && id !== old.id && !this.hasInformedAll(old)) await this.pause(RETRY_MS);
     if (id !== old.id) await this.remove(old);
     this.order = undefined;
     this.replaced += 1;
     this.changedMs = world.nowMs;
+  }
+
+  /** Nodes can learn of the successor of a cluster's only director from that director alone. */
+  private hasInformedAll(old: DirectorMachine): boolean {
+    const { world } = this;
+    const nodes = [...world.workers, ...world.clients].filter(({ hasJoined }) => hasJoined);
+    return nodes.every((node) => togetherSinceMs(world, [node, old]) <= world.nowMs - KNOWN_MS);
   }
 
   private async remove(old: DirectorMachine): Promise<void> {
