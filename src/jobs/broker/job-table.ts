@@ -70,9 +70,11 @@ export class JobTable {
       const isDue = record.state === 'delayed' && record.atMs <= this.clock.wallMs();
       const entry = this.index(refOf(key, RECORD_PREFIX), isDue ? { ...record, state: 'waiting' } : record, value);
       // Suppose that a job waits during a backup, runs, and is restored on a director whose clock is behind. Only its
-      // revision shows that it is old. A delayed job is defined by the wall clock, so nothing else can tell if it was due.
-      const wasDue = record.state !== 'delayed' || record.claim !== undefined || record.atMs < restoredAtMs;
-      entry.mayHaveRunSinceBackup = modRevision < restoredRevision && wasDue;
+      // revision shows that it is old. A delayed job is defined by the wall clock, so only that can tell that it was not due
+      // yet. A clock that was behind the job's submission was wrong, and tells nothing.
+      const wasInDelay = record.submittedAtMs <= restoredAtMs && restoredAtMs <= record.atMs;
+      const mayHaveBeenDue = record.state !== 'delayed' || record.claim !== undefined || !wasInDelay;
+      entry.mayHaveRunSinceBackup = modRevision < restoredRevision && mayHaveBeenDue;
       if (record.state === 'running') onRunning(entry, record);
       const link = linkOf(record);
       if (link !== undefined) links.set(entry, link);

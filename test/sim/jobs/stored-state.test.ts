@@ -69,6 +69,19 @@ describe('stored jobs', () => {
     expect(ids()).to.equal('new');
   });
 
+  it('are interrupted after a restore if they were delayed, and the clock showed a time before their submission', async () => {
+    const old = await jobCluster();
+    await old.advance(100_000);
+    await old.run(old.work.once({}, { id: 'delayed', delayMs: 1_000 }));
+    const { work, run, start, advance, ids } = await withKeys(await old.run(keysOf(old.operator.admin.backup())));
+    expect(await run(work.once.get('delayed').status())).to.include({ state: 'delayed' });
+    start();
+    await advance(110_000);
+    await rejects(run(work.once.get('delayed').result()), /may have run since the backup/);
+    await run((await run(work.once({}, { id: 'new', delayMs: 1_000 }))).result());
+    expect(ids()).to.equal('new');
+  });
+
   it('are read in record format 2, with their attempts, permissions, parents and stopping claims', async () => {
     const { operator, work, run, start, advance, ids } = await withKeys(
       JSON.parse(readProjectFile('test/compat/formats/jobs-2.json')),
