@@ -60,7 +60,10 @@ export class Operator {
     this.changedMs = world.nowMs;
   }
 
-  /** Nodes can learn of the successor of a cluster's only director from that director alone. */
+  /**
+   * Whether all nodes have had time to learn of the successor of a cluster's only director. The successor contacts only
+   * registered workers, so it would never find those that were cut off and have lost their leases.
+   */
   private hasInformedAll(old: DirectorMachine): boolean {
     const { world } = this;
     const nodes = [...world.workers, ...world.clients].filter(({ hasJoined }) => hasJoined);
