@@ -287,6 +287,7 @@ export class Director implements AsyncDisposable {
     const { clock } = this.deps.runtime;
     const timeoutMs = drainTimeoutMs(options);
     const endMs = clock.nowMs() + timeoutMs;
+    this.cluster?.metadata.leases.startDraining();
     const etcdDrained = this.etcd?.drain(timeoutMs) ?? true;
     await this.cluster?.handOver(timeoutMs);
     await this.cluster?.gossip.leave(endMs - clock.nowMs());

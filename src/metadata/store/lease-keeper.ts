@@ -37,6 +37,7 @@ interface Term {
 export class LeaseKeeper {
   private readonly deps: LeaseKeeperDependencies;
   private term: Term | undefined;
+  private isDraining = false;
 
   constructor(deps: LeaseKeeperDependencies) {
     this.deps = deps;
@@ -60,12 +61,19 @@ export class LeaseKeeper {
     const { machine, clock, logger } = this.deps;
     this.stop();
     const time = new ClusterTime(machine.clockMs, clock.nowMs());
+    if (this.isDraining) time.stopAt(machine.clockMs);
     const deadlines = new LeaseDeadlines(machine);
     const revoke = (lease: number) => this.submit({ type: 'revokeLease', lease });
     // No lease has the id 0.
     const logTime = (nowMs: number) => this.submit({ type: 'keepAlive', lease: 0, nowMs });
     const expirer = new LeaseExpirer({ machine, clock, logger, time, deadlines, revoke, logTime });
     this.term = { time, deadlines, expirer };
+  }
+
+  /** A draining director rejects renewals, so leases do not age while it leads. It may have nobody to hand over to. */
+  startDraining(): void {
+    this.isDraining = true;
+    this.term?.time.stopAt(this.stamp());
   }
 
   stop(): void {
