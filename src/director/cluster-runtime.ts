@@ -239,7 +239,7 @@ export class ClusterRuntime {
     this.gossip = this.makeGossip();
     const onKeys = (keys: GossipKeySet): void => this.gossip.useKeys(keys);
     const stepMs = KEY_STEP_LEASES * deps.leaseMs;
-    this.gossipKeys = new GossipKeys({ metadata, stepMs, onKeys, clock, random, logger });
+    this.gossipKeys = new GossipKeys({ metadata, stepMs, onKeys, ending: deps.ending, clock, random, logger });
     this.calls = new DirectorCalls({ channels, clusterId, addressOf: (other) => this.addressOf(other) });
     const ask = (target: DirectorTarget) => askForDirectors(channels, target);
     const onFound = (other: NodeId): void => this.network.connect(other);

@@ -15,6 +15,8 @@ export interface GossipKeysDependencies {
   readonly logger: Logger;
   /** Time for all nodes to learn of one rotation step before the next. It must be longer than two lease periods. */
   readonly stepMs: number;
+  /** Aborted when the director stops serving. Workers then learn of no further step from it. */
+  readonly ending: AbortSignal;
   /** Called with each new set of keys, including the first. It must not throw. */
   readonly onKeys: (keys: GossipKeySet) => void;
 }
@@ -100,6 +102,7 @@ export class GossipKeys {
   }
 
   private async advance(): Promise<void> {
+    if (this.deps.ending.aborted) return;
     const { stored } = this;
     try {
       if (stored === undefined) await this.write({ step: 'stable', keys: [this.newKey()] }, undefined);

@@ -14,7 +14,7 @@ class World {
   readonly cluster = new FakeCluster(this.clock);
   readonly received: GossipKeySet[][] = [];
 
-  director(id: string): { member: FakeMember; keys: GossipKeys } {
+  director(id: string, ending = new AbortController().signal): { member: FakeMember; keys: GossipKeys } {
     const member = this.cluster.join(id);
     const received: GossipKeySet[] = [];
     this.received.push(received);
@@ -24,6 +24,7 @@ class World {
       random: new Prng(id),
       logger: silentLogger,
       stepMs: STEP_MS,
+      ending,
       onKeys: (set) => received.push(set),
     });
     return { member, keys };
@@ -58,6 +59,17 @@ describe('the gossip keys of a cluster', () => {
       expect(sets[at]).to.deep.include(sets[at - 1]?.[0]);
       expect(sets[at - 1]).to.deep.include(sets[at]?.[0]);
     }
+  });
+
+  it('take no step while the leader drains', async () => {
+    const world = new World();
+    const ending = new AbortController();
+    const { keys } = world.director('d1', ending.signal);
+    await world.clock.advance(10);
+    await keys.rotate();
+    ending.abort();
+    await world.clock.advance(3 * STEP_MS);
+    expect(keys.current).to.include({ version: 2, step: 'installed' });
   });
 
   it('finish a rotation after the leader changed', async () => {
