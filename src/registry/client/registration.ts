@@ -68,6 +68,8 @@ export class Registration {
   private hasLease = false;
   /** The lease duration that a director last granted; `undefined` before the first registration. */
   private leaseMs: number | undefined;
+  /** The shortest lease so far. Longer ones were granted because this process was late. */
+  private usualLeaseMs = Number.POSITIVE_INFINITY;
   /** When the next renewal is due. */
   private renewAtMs: number;
   /** Whether the description has changed since a director last accepted it. */
@@ -290,6 +292,7 @@ export class Registration {
       this.deps.onTicketKey(ticketKey.key);
     }
     this.leaseMs = leaseMs;
+    this.usualLeaseMs = Math.min(this.usualLeaseMs, leaseMs);
     this.countDelay();
     this.renewAtMs = this.nextRenewalMs(sentMs, leaseMs, renewInMs);
     this.hasLease = true;
@@ -317,8 +320,10 @@ export class Registration {
   private pauseMs(attempt: number): number {
     const { random, reconnect, renewRatio } = this.deps;
     // A worker that has a lease retries as often as it would renew it. After a longer pause, directors that can accept
-    // renewals again would expire the lease before the worker reaches them.
-    const maxMs = Math.min(reconnect.maxMs, (this.leaseMs ?? Number.POSITIVE_INFINITY) * renewRatio);
+    // renewals again would expire the lease before the worker reaches them. A longer lease counts only while the
+    // process is still starved.
+    const leaseMs = Math.min(this.leaseMs ?? Number.POSITIVE_INFINITY, this.health.scale(this.usualLeaseMs));
+    const maxMs = Math.min(reconnect.maxMs, leaseMs * renewRatio);
     // Without that limit, the pause grows more slowly, so that a worker that starts before its directors soon finds them.
     const step = this.leaseMs === undefined ? Math.floor(attempt / this.directors.size) : attempt;
     const baseMs = this.health.scale(reconnect.baseMs);
