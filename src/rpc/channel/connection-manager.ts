@@ -510,6 +510,14 @@ export class ConnectionManager implements ConnectionOwner {
     if (bulk.ack === undefined) this.listener.onBulkSettled();
   }
 
+  /** What has ended the main connection, such as a restart of the peer, may have left the bulk connection half-open. */
+  private closeIdleBulk(): void {
+    const { bulk } = this;
+    if (bulk?.ack === undefined || bulk.calls.size > 0) return;
+    this.bulk = undefined;
+    this.retire(bulk);
+  }
+
   private retire(connection: ClientConnection): void {
     this.retiring.add(connection);
     if (connection.calls.size === 0) this.onIdle(connection);
@@ -519,6 +527,7 @@ export class ConnectionManager implements ConnectionOwner {
   /** Uses a connection for new calls. The one that it replaces is closed after its last call. */
   private promote(connection: ClientConnection): void {
     const old = this.newest;
+    if (this.current === undefined) this.closeIdleBulk();
     this.dialing = undefined;
     this.current = connection;
     if (this.suspect !== undefined) this.suspect.decideSoon();

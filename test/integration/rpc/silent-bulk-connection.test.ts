@@ -45,4 +45,33 @@ describe('a call on a bulk connection that has been quiet', () => {
   }
 });
 
+describe('an idle bulk connection', () => {
+  it('is not used after the main one was lost, because the peer may have restarted', async () => {
+    const world = new MemoryWorld({ resets: false });
+    const { network, clock } = world;
+    const identity = testIdentity('director', 'd1');
+    const main = network.createEndpoint({ identity });
+    const bulk = network.createEndpoint({ identity });
+    const server = world.serve(implement(Sink, { put: () => null }), { identity, bulkPort: () => bulk.address.port });
+    for (const socket of [main, bulk]) socket.listen((connection) => server.accept(connection));
+    const caller = testIdentity('client', 'caller');
+    const endpoint = network.createEndpoint({ identity: caller });
+    const target = { address: main.address, role: identity.role };
+    const options = { endpoint, bulkEndpoint: endpoint, identity: caller, target, silenceMs: SILENCE_MS };
+    const { put } = serviceClient(Sink, world.channel(options));
+    const call = () => world.run(put(null, { priority: 'bulk', timeoutMs: SILENCE_MS / 2 }));
+    await call();
+    await clock.advance(100);
+
+    for (const connection of [...main.connections()]) connection.close(0, 'the peer is stopping');
+    bulk.vanish();
+    const nextBulk = network.createEndpoint({ identity, address: bulk.address });
+    nextBulk.listen((connection) => server.accept(connection));
+    await clock.advance(500);
+    expect(await call()).to.equal(null);
+    expect([...nextBulk.connections()]).to.have.length(1);
+    await world.close();
+  });
+});
+
 const SILENCE_MS = 2_000;
