@@ -1,4 +1,5 @@
 /** Writes to stdout and stderr that a stalled reader cannot block. */
+import { constants, fstatSync, openSync } from 'node:fs';
 import { isMainThread } from 'node:worker_threads';
 import sonicBoom from 'sonic-boom';
 import { performance, setTimeout } from './time/real-timers.js';
@@ -54,7 +55,8 @@ class BoundedOutput {
     this.stream = stream;
     // Its own retries would sleep without a limit.
     const mode = { sync: true, contentMode: 'buffer', retryEAGAIN: () => false } as const;
-    this.buffer = new sonicBoom.SonicBoom({ fd: stream.fd, maxLength: BUFFER_BYTES, maxWrite: ATOMIC_BYTES, ...mode });
+    const fd = descriptorOf(stream);
+    this.buffer = new sonicBoom.SonicBoom({ fd, maxLength: BUFFER_BYTES, maxWrite: ATOMIC_BYTES, ...mode });
     // Each `flush` then writes one chunk. Its own loop is recursive, so a full buffer would overflow the stack.
     Object.assign(this.buffer, { minLength: Number.POSITIVE_INFINITY });
     this.buffer.on('write', (bytes: number) => (this.emptyWrites = bytes === 0 ? this.emptyWrites + 1 : 0));
@@ -77,8 +79,6 @@ class BoundedOutput {
   write(bytes: Buffer = EMPTY): void {
     const { stream } = this;
     const deadlineMs = exitDeadlineMs ?? performance.now() + (this.isBehind ? 0 : WAIT_MS);
-    // Other processes share the mode of a pipe, and starting one makes it blocking.
-    stream._handle?.setBlocking(false);
     this.flush();
     for (let at = 0; at < bytes.length; at += PART_BYTES) this.add(bytes.subarray(at, at + PART_BYTES));
     while (this.isBehind && performance.now() < deadlineMs) {
@@ -102,7 +102,7 @@ class BoundedOutput {
   private add(bytes: Buffer): void {
     if (this.errorCode === undefined) {
       this.buffer.write(bytes as never);
-      this.buffer.flush();
+      this.writeChunk();
     } else if (this.latest.length + bytes.length > ATOMIC_BYTES) {
       // The copy keeps no part of the pool of `Buffer` alive.
       if (this.latest.length > 0) this.buffer.write(Buffer.from(new Uint8Array(this.latest).buffer) as never);
@@ -116,15 +116,33 @@ class BoundedOutput {
     this.errorCode = undefined;
     // The buffer does not report its size, and its `flush` can leave one empty chunk in front of others.
     this.emptyWrites = 0;
-    while (this.emptyWrites < 2 && this.errorCode === undefined) this.buffer.flush();
+    while (this.emptyWrites < 2 && this.errorCode === undefined) this.writeChunk();
     if (this.errorCode !== undefined) return;
     this.add(this.latest);
     this.latest = EMPTY;
+  }
+
+  /** If the descriptor is shared, only a change of its mode between these two calls can block this process. */
+  private writeChunk(): void {
+    this.stream._handle?.setBlocking(false);
+    this.buffer.flush();
   }
 }
 
 function outputOf(stream: StandardStream): BoundedOutput {
   return outputs.getOrInsertComputed(stream, () => new BoundedOutput(stream));
+}
+
+/**
+ * Processes that inherit a descriptor share its mode, and their start or exit makes it blocking. On Linux, a pipe that is opened
+ * again has a mode of its own. A socket, or the pipe of another user, cannot be opened again.
+ */
+function descriptorOf({ fd }: StandardStream): number {
+  try {
+    return fstatSync(fd).isFIFO() ? openSync(`/proc/self/fd/${fd}`, constants.O_WRONLY | constants.O_NONBLOCK) : fd;
+  } catch {
+    return fd;
+  }
 }
 
 /** A thread's streams have no descriptor, and the Windows console takes no UTF-8 from one. */

@@ -1,6 +1,6 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, openSync, rmSync } from 'node:fs';
+import { closeSync, mkdtempSync, openSync, rmSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -30,6 +30,16 @@ describe('the output of a process', () => {
     const exited = once(started, 'exit').then(([code, signal]) => code ?? signal);
     const cost: { dropped: number; bufferBytes: number } = JSON.parse(String(await once(started.stdout!, 'data')));
     return { stdin: started.stdin!, stderr: started.stderr as Readable, exited, ...cost };
+  }
+
+  /** A real pipe, as shells and containers use. The `pipe` of `spawn` is a socket. */
+  function openPipe() {
+    const folder = mkdtempSync(join(tmpdir(), 'flotilla-output-'));
+    const path = join(folder, 'pipe');
+    execFileSync('mkfifo', [path]);
+    const fd = openSync(path, 'r+');
+    rmSync(folder, { recursive: true });
+    return fd;
   }
 
   const numbersIn = (output: string) => [...output.matchAll(/line (\d+) x{16000}\n/g)].map(([, line]) => Number(line));
@@ -66,11 +76,7 @@ describe('the output of a process', () => {
   });
 
   it('does not mix its lines with those of another process that waits for the same pipe', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'flotilla-output-'));
-    const path = join(folder, 'pipe');
-    execFileSync('mkfifo', [path]);
-    const fd = openSync(path, 'r+');
-    rmSync(folder, { recursive: true });
+    const fd = openPipe();
     await Promise.all([1, 2].map(() => start('console', 2_000, 'wait', fd, 500)));
     const pipe = new Socket({ fd });
     const lines: string[] = [];
@@ -81,6 +87,16 @@ describe('the output of a process', () => {
 
   it('does not prevent the exit if it is never read', async () => {
     expect(await (await start('logger', 100, 'exit')).exited).to.equal(3);
+  });
+
+  it('does not prevent the exit if its socket becomes blocking between two writes', async () => {
+    expect(await (await start('logger', 100, 'share-in-sleep')).exited).to.equal(3);
+  });
+
+  it('does not prevent the exit if its pipe becomes blocking at the moment of a write', async () => {
+    const fd = openPipe();
+    expect(await (await start('logger', 100, 'share-before-write', fd)).exited).to.equal(3);
+    closeSync(fd);
   });
 
   it('does not prevent the watchdog from ending the process', async () => {

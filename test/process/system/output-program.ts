@@ -1,6 +1,6 @@
 /** Prints numbered lines to stderr in one event-loop iteration, reports their cost on stdout, and ends as it is told. */
 import { spawnSync } from 'node:child_process';
-import { writeSync } from 'node:fs';
+import fs, { writeSync } from 'node:fs';
 import { bufferAllOutput, droppedLines, standardLogger, startWatchdog } from '../../../src/system/index.js';
 
 const [writer, count, end, length = '16000'] = process.argv.slice(2);
@@ -23,6 +23,20 @@ globalThis.gc?.();
 writeSync(1, JSON.stringify({ dropped: droppedLines.total, bufferBytes: process.memoryUsage().arrayBuffers }));
 
 if (end === 'exit') process.exit(3);
+// The exit alternates between sleeping and writing. Another process starts at one of these moments.
+if (end === 'share-in-sleep') {
+  Object.assign(Atomics, { wait: sharePipe });
+  process.exit(3);
+}
+if (end === 'share-before-write') {
+  const write = fs.writeSync;
+  const writeShared = (fd: number, bytes: Buffer) => {
+    sharePipe();
+    return write(fd, bytes);
+  };
+  Object.assign(fs, { writeSync: writeShared });
+  process.exit(3);
+}
 if (end === 'throw') throw new Error('fatal');
 if (end === 'hang') {
   startWatchdog({ stallMs: 200, onFailure: () => process.exit(2) });
