@@ -223,9 +223,14 @@ export class ActiveLink {
 
   /** The link for the next message, when `best` is the one to prefer. */
   choose(best: PeerLink | undefined): PeerLink | undefined {
-    const { link } = this;
-    if (link === undefined || !link.isUsable || best === undefined || this.mayMove(link, best)) this.link = best;
+    if (best === undefined || !this.avoids(best)) this.link = best;
     return this.link;
+  }
+
+  /** Whether the next message would use another link than `best`. */
+  avoids(best: PeerLink): boolean {
+    const { link } = this;
+    return link !== undefined && link !== best && link.isUsable && !this.mayMove(link, best);
   }
 
   /** Call after a message was passed to the chosen link. A ping would overtake the frames of a large batch. */

@@ -423,7 +423,7 @@ export class Peer implements PeerLinkOwner {
   /**
    * Pings a peer that has been silent for a while, and abandons its links when it does not answer. Called when
    * something is about to be sent. Only links for control messages are watched, because their frames never wait behind
-   * log entries: the best one, and the one on the connection that the entries still use.
+   * log entries: the best one, and those on the connections that the messages still use.
    */
   private watchSilence(nowMs: number): void {
     const link = this.linkFor('control', nowMs);
@@ -434,10 +434,11 @@ export class Peer implements PeerLinkOwner {
       this.retryMs = nowMs; // The wait already served as backoff.
       return;
     }
+    const other = (link.isDialed ? this.accepted : this.dialed).control;
     const data = this.inUse.data.link;
-    const sibling = data?.isUsable === true ? (data.isDialed ? this.dialed : this.accepted).control : undefined;
+    const isOtherUsed = this.inUse.control.avoids(link) || (data?.isUsable === true && data.isDialed !== link.isDialed);
     const isSilent = (each: PeerLink | undefined) => each?.probe(nowMs, this.silenceCheckedMs, this.local.options);
-    const silent = (sibling === link ? [link] : [link, sibling]).find(isSilent);
+    const silent = (isOtherUsed ? [link, other] : [link]).find(isSilent);
     this.silenceCheckedMs = nowMs;
     if (silent !== undefined) this.onSilence(silent.unansweredMs, nowMs);
   }

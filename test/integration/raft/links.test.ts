@@ -210,6 +210,37 @@ describe('links between directors in memory', () => {
     expect(a.group.rounds.at(-1)).to.equal(109);
   });
 
+  it('that carry the messages are abandoned when they are silent, although a better link works', async () => {
+    const [a, b] = [await world.director('d1'), await world.director('d2')];
+    await beatUntilReceived(world, b, a, 1);
+    await beatUntilReceived(world, a, b, 1);
+    await world.pass(100);
+    // d1 notices only the loss of its own connection, so it uses the other one until it has dialed again.
+    const lost = [...b.endpoint.connections(), ...[...a.endpoint.connections()].filter(({ initiator }) => initiator)];
+    for (const connection of lost as MemoryConnection[]) connection.fail('timeout', 'lost');
+    for (let round = 100; round < 170; round += 1) {
+      await world.pass(30);
+      say(a, b, heartbeat(round));
+      await world.pass(30);
+      if (b.network.isConnected(a.id)) say(b, a, heartbeat(round));
+    }
+    expect(b.group.rounds.at(-1)).to.equal(169);
+  });
+
+  it('that the peer dialed stay open if the last message used a link that it has lost', async () => {
+    Object.assign(world.network.options, { resets: false });
+    const [a, b] = [await world.director('d1'), await world.director('d2')];
+    await beatUntilReceived(world, a, b, 1);
+    for (const connection of [...b.endpoint.connections()] as MemoryConnection[]) connection.fail('timeout', 'lost');
+    for (let round = 100; round < 200; round += 1) {
+      say(b, a, heartbeat(round));
+      await world.pass(60);
+      a.network.connect(b.id);
+    }
+    expect(a.group.rounds.at(-1)).to.equal(199);
+    expect(a.network.counters.silences).to.equal(0);
+  });
+
   it('stay open while a peer is idle but still responds on its links', async () => {
     const [a, b] = [await world.director('d1'), await world.director('d2')];
     for (let round = 1; round <= 400; round += 1) {
