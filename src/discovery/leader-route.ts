@@ -1,5 +1,5 @@
 import { type Clock, processHealth, REASONS, type RpcError, type Timer } from '../base/index.js';
-import { type CallOptions, type Headers, LEADER_HEADER, type MethodRef, unary } from '../rpc/index.js';
+import { type CallOptions, type Carrier, type Headers, LEADER_HEADER, type MethodRef, unary } from '../rpc/index.js';
 import type { DirectorCall, KnownDirector } from './known-director.js';
 
 /** What a route uses of its `Directors`. */
@@ -160,11 +160,6 @@ export class LeaderRoute {
     return oldest !== undefined && this.clock.nowMs() - oldest.startedMs >= OVERDUE_MS;
   }
 
-  /** Whether packets keep arriving, as they do during a transfer in either direction, however long the link's queue is. */
-  private isHeard({ channel }: KnownDirector): boolean {
-    return this.clock.nowMs() - channel.heardMs < OVERDUE_MS;
-  }
-
   private moveOverdueCalls(): void {
     const better = this.director;
     if (!better.isUsable) return;
@@ -183,14 +178,19 @@ export class LeaderRoute {
     if (askedMs - director.probedMs < pauseMs) return;
     director.probedMs = Number.POSITIVE_INFINITY;
     const timeoutMs = Math.round(processHealth(this.clock).scale(PROBE_TIMEOUT_MS));
+    const endPacketWatch = watchPackets(director.channel, this.clock);
     const settle = {
       resolve: (reply: unknown) => {
+        endPacketWatch();
         director.probedMs = askedMs;
         this.onReply(director, reply);
       },
       reject: (error: RpcError) => {
+        const isTransferring = endPacketWatch();
         director.probedMs = askedMs;
-        if (error.reason === 'DEADLINE' && this.isHeard(director)) return;
+        // The channel of a forgotten director would be acquired again, and never released.
+        if (this.directors.named(director.name) !== director) return;
+        if (error.reason === 'DEADLINE' && isTransferring) return;
         if (error.reason === 'DEADLINE') director.onSilence(askedMs);
         director.isLost = true;
         if (director === this.directors.near) this.directors.search();
@@ -236,6 +236,25 @@ export class LeaderRoute {
     if (this.isEager) this.follow(leader);
     this.moveOverdueCalls();
   }
+}
+
+/**
+ * Returns a function that ends the watch, and reports whether packets were arriving for most of it. They do during a transfer in either
+ * direction, however long the link's queue is. A single check could coincide with the heartbeat of a director that receives nothing
+ * from this node.
+ */
+function watchPackets(channel: Carrier, clock: Clock): () => boolean {
+  const vote = (): number => (clock.nowMs() - channel.heardMs < OVERDUE_MS ? 1 : -1);
+  let votes = 0;
+  const check = (): void => {
+    votes += vote();
+    timer = clock.setTimer(CHECK_MS, check, { unref: true });
+  };
+  let timer = clock.setTimer(CHECK_MS, check, { unref: true });
+  return () => {
+    timer.cancel();
+    return votes + vote() > 0;
+  };
 }
 
 /** Whether the director may be broken, knows no leader, or has rejected the request before a handler saw it. */
