@@ -7,11 +7,11 @@ const Cache = defineService('cache', {
 });
 
 await using cluster = await Cluster.local({ workers: 0, services: [] });
-const client = await cluster.client();
 for (const entries of [new Map([['rope', '15 m']]), new Map([['anchor', '8 kg']])]) {
   const cache = implement(Cache, { has: (key) => entries.has(key), get: (key) => entries.get(key) });
   await cluster.addWorker({ services: [cache], tags: { zone: 'a' } });
 }
+const client = await cluster.client();
 
 // ANCHOR: list
 for (const { id, state, tags } of client.workers('zone in (a,b)')) {
