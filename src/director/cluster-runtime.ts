@@ -1,15 +1,14 @@
 import type { AccessControl } from '../access/index.js';
-import { ClusterService, type ClusterStatus, DirectorService } from '../admin/index.js';
+import { DirectorService } from '../admin/index.js';
 import {
   Backoff,
-  FlotillaError,
+  type FlotillaError,
   formatAddress,
   type NodeId,
   pause,
   REASONS,
   RpcError,
   type SocketAddress,
-  sameAddress,
 } from '../base/index.js';
 import { isListed } from '../certs/index.js';
 import type {
@@ -73,8 +72,9 @@ import { type GossipKeySet, GossipKeys } from './keys/gossip-keys.js';
 import type { ResumptionState } from './keys/resumption-state.js';
 import { TicketKeys } from './keys/ticket-keys.js';
 import { MemberAdmission } from './members/admission.js';
+import { CopyGuard } from './members/copy-guard.js';
 import { DirectorAddresses } from './members/director-addresses.js';
-import { askDirector, askForDirectors, DirectorSearch, type DirectorTarget } from './members/director-search.js';
+import { askForDirectors, DirectorSearch, type DirectorTarget } from './members/director-search.js';
 import { ClusterMembership } from './members/membership.js';
 import type { ClusterRecord, NodeRecordStore } from './node-record.js';
 import type { DirectorStorage, UserGroup } from './storage.js';
@@ -183,6 +183,7 @@ export class ClusterRuntime {
   private readonly housekeeping: readonly { close(): void }[];
   private record: DirectorRecord | undefined;
   private readonly search: DirectorSearch;
+  private readonly copies: CopyGuard;
   /** The directory records whose addresses have been learned, by director. */
   private readonly learnedRecords = new Map<NodeId, DirectorRecord>();
 
@@ -241,9 +242,9 @@ export class ClusterRuntime {
     const stepMs = KEY_STEP_LEASES * deps.leaseMs;
     this.gossipKeys = new GossipKeys({ metadata, stepMs, onKeys, ending: deps.ending, clock, random, logger });
     this.calls = new DirectorCalls({ channels, clusterId, addressOf: (other) => this.addressOf(other) });
-    const ask = (target: DirectorTarget) => askForDirectors(channels, target);
-    const onFound = (other: NodeId): void => this.network.connect(other);
-    this.search = new DirectorSearch({ node, addresses, seeds: deps.join, ask, onFound, clock });
+    this.search = this.makeSearch();
+    const own = { boundAddress: runtime.endpoint.address, storedAddress: addresses.get(node) };
+    this.copies = new CopyGuard({ ...deps, ...own, clusterId, clock, random });
     this.groupRecords = new GroupRecords(metadata);
     this.joiningGroups = this.makeJoiningGroups();
     groups.whyAbsent = (id) => this.joiningGroups.whyAbsent(id);
@@ -316,14 +317,14 @@ export class ClusterRuntime {
     const { logger } = runtime;
     this.joiningGroups.start();
     this.record = { id: node, address, bulkPort: advertisedBulkPort(runtime), version, commandLevel };
-    void this.publish();
+    void this.copies.watchUntil(this.publish());
     try {
       await this.metadata.group.readBarrier('linearizable', { timeoutMs });
     } catch (error) {
       const { leader } = this.metadata.group.leadership;
       const why =
         leader === undefined ? 'no leader yet: too few directors are running' : 'the log is still being applied';
-      logger.warn({ error: RpcError.from(error).message }, why);
+      if (!this.deps.ending.aborted) logger.warn({ error: RpcError.from(error).message }, why);
     }
     this.access.use();
     this.ticketKeys.onReplayed();
@@ -432,36 +433,13 @@ export class ClusterRuntime {
     while (!ending.aborted) {
       try {
         await this.access.deleteInheritedRule();
-        if (this.record !== undefined) await this.directory.publish(this.record, (at) => this.mayReplace(at));
+        if (this.record !== undefined) await this.directory.publish(this.record, (at) => this.copies.check(at));
         return;
       } catch (thrown) {
         runtime.logger.debug({ error: RpcError.from(thrown).message }, 'the access rules are not known yet');
         await pause(runtime.clock, INHERIT_RETRY_MS, ending);
       }
     }
-  }
-
-  /** Stops this director if an older copy runs at its published address: two copies could vote twice in a term. */
-  private async mayReplace(published: SocketAddress): Promise<boolean> {
-    const { node, runtime, onFailed } = this.deps;
-    const other = sameAddress(published, runtime.endpoint.address) ? undefined : await this.olderCopyAt(published);
-    if (other === undefined) return true;
-    const message = `director ${node} is running at ${other.address} with a copy of this data directory; keep only that one`;
-    onFailed(new FlotillaError('DATA_DIR_LOCKED', message));
-    return false;
-  }
-
-  /** The address may also lead to another cluster, or to this process. */
-  private async olderCopyAt(address: SocketAddress): Promise<ClusterStatus | undefined> {
-    const { node, runtime, startedAtMs } = this.deps;
-    // A late reply makes an older copy look no older than this process.
-    for (let asked = 0; asked < COPY_ASKS_MAX; asked += 1) {
-      const reply = askDirector(this.channels, { id: node, address }, methodRef(ClusterService, 'status'), {});
-      const other = (await reply.catch(() => undefined)) as ClusterStatus | undefined;
-      if (other?.clusterId !== this.clusterId) return undefined;
-      if (other.uptimeMs > runtime.clock.nowMs() - startedAtMs) return other;
-    }
-    return undefined;
   }
 
   /** Passes the metadata commands that other directors forward to the store, which answers some without the log. */
@@ -493,6 +471,13 @@ export class ClusterRuntime {
   private allSupport(level: number): boolean {
     const { isNew, join, commandLevel = COMMAND_LEVEL } = this.deps;
     return this.directory.allSupport(level) ?? (isNew && join.length === 0 && commandLevel >= level);
+  }
+
+  private makeSearch(): DirectorSearch {
+    const { runtime, node, join: seeds } = this.deps;
+    const ask = (target: DirectorTarget) => askForDirectors(this.channels, target);
+    const onFound = (other: NodeId): void => this.network.connect(other);
+    return new DirectorSearch({ node, addresses: this.addresses, seeds, ask, onFound, clock: runtime.clock });
   }
 
   private makeTicketKeys(): TicketKeys {
@@ -661,6 +646,5 @@ const PING = methodRef(NodeService, 'ping');
 const BACKOFF_STEPS = 6;
 /** After this many attempts the directors have probably moved, or there is no quorum. */
 const SEARCH_AFTER = 3;
-const COPY_ASKS_MAX = 3;
 /** A director with this header on its links honours the renewals that an earlier leader has confirmed but not logged. */
 const INHERITS_LEASES = 'flotilla-inherits-leases';

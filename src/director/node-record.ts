@@ -30,7 +30,7 @@ const recordSchema = v.object({
   formerPeers: v.optional(v.array(v.string())),
 });
 
-/** What a director stores about itself: its identity, its cluster, and the addresses of the others. */
+/** What a director stores about itself: its identity, its cluster, and the addresses of all its directors. */
 export type NodeRecord = v.InferOutput<typeof recordSchema>;
 export type ClusterRecord = v.InferOutput<typeof clusterSchema>;
 

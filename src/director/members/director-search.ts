@@ -116,7 +116,7 @@ export class DirectorSearch {
 
 /** Makes one call to a director, which may not be running yet. @throws RpcError the call's error */
 export async function askDirector(
-  channels: ChannelPool,
+  channels: Pick<ChannelPool, 'ask'>,
   { id, address }: DirectorTarget,
   method: MethodRef,
   request: unknown,

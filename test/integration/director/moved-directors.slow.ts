@@ -2,8 +2,6 @@ import { cp } from 'node:fs/promises';
 import { setTimeout } from 'node:timers/promises';
 import { expect } from 'chai';
 import { type FlotillaError, formatAddress } from '../../../src/index.js';
-import { ChannelPool, type MethodRef } from '../../../src/rpc/index.js';
-import { around } from '../../sim/queue/mutants.js';
 import { Directors } from './directors.js';
 
 const IDS = ['d1', 'd2', 'd3'];
@@ -43,17 +41,6 @@ class World extends Directors {
   }
 }
 
-/** A late reply makes its sender look younger than it is. */
-function delayFirstStatus(delayMs: number): () => void {
-  let isFirst = true;
-  return around(ChannelPool, 'ask', async (_pool, proceed, _target: never, { name }: MethodRef) => {
-    const reply = await proceed();
-    if (name !== 'flotilla.cluster.status' || !isFirst) return reply;
-    isFirst = false;
-    return await setTimeout(delayMs, reply);
-  });
-}
-
 describe('directors that restart at new addresses', () => {
   let world: World;
   beforeEach(async () => {
@@ -74,11 +61,13 @@ describe('directors that restart at new addresses', () => {
     await world.reads('d3');
   });
 
-  for (const [what, isAdvertised] of [
-    ['their previous', false],
-    ['their advertised', true],
+  for (const [what, isAdvertised, leader] of [
+    ['a follower at their previous', false, 'd1'],
+    ['a follower at their advertised', true, 'd1'],
+    ['the leader at their previous', false, 'd3'],
+    ['the leader at their advertised', true, 'd3'],
   ] as const) {
-    it(`stop if a copy of their data directory is running at ${what} address, and that copy continues`, async () => {
+    it(`stop if a copy of their data directory runs as ${what} address, and that copy continues`, async () => {
       const d3 = world.running.get('d3')!;
       const listen = formatAddress(d3.address);
       // The level rises when all directors have published their records.
@@ -87,14 +76,12 @@ describe('directors that restart at new addresses', () => {
       const copy = world.emptyDisk('d3');
       await cp(world.dataDir('d3'), copy, { recursive: true });
       await using first = await world.start('d3', { listen });
-      const restore = delayFirstStatus(isAdvertised ? first.status().uptimeMs + 1_000 : 0);
-      const error = await world
-        .start('d3', isAdvertised ? { advertise: listen } : {}, copy)
-        .then(
-          (second) => second.failed,
-          (thrown: FlotillaError) => thrown,
-        )
-        .finally(restore);
+      await world.reads('d3');
+      await (await world.adminAt(first)).transferLeadership(leader);
+      const error = await world.start('d3', isAdvertised ? { advertise: listen } : {}, copy).then(
+        (second) => second.failed,
+        (thrown: FlotillaError) => thrown,
+      );
       expect(error.code).to.equal('DATA_DIR_LOCKED');
       expect(error.message).to.include(listen);
       world.running.set('d3', first);
