@@ -243,7 +243,7 @@ export class ClusterRuntime {
     this.gossipKeys = new GossipKeys({ metadata, stepMs, onKeys, ending: deps.ending, clock, random, logger });
     this.calls = new DirectorCalls({ channels, clusterId, addressOf: (other) => this.addressOf(other) });
     this.search = this.makeSearch();
-    const own = { boundAddress: runtime.endpoint.address, storedAddress: addresses.get(node) };
+    const own = { boundAddress: runtime.endpoint.address, storedAddress: deps.isNew ? undefined : addresses.get(node) };
     this.copies = new CopyGuard({ ...deps, ...own, clusterId, clock, random });
     this.groupRecords = new GroupRecords(metadata);
     this.joiningGroups = this.makeJoiningGroups();

@@ -18,7 +18,7 @@ export interface CopyGuardDependencies {
   readonly clusterId: string;
   /** The address that this process has bound, so no other process can run there. */
   readonly boundAddress: SocketAddress;
-  /** This director's address according to its data directory. */
+  /** This director's address according to its data directory; `undefined` if that is new, and so has no copy. */
   readonly storedAddress: SocketAddress | undefined;
   readonly startedAtMs: number;
   readonly channels: Pick<ChannelPool, 'ask'>;
