@@ -90,6 +90,16 @@ export const RPC_REASONS = table({
     meaning: 'the input or a call option is invalid; details.issues lists schema violations',
     remedy: 'correct the input',
   },
+  INPUT_CONSUMED: {
+    code: 'FAILED_PRECONDITION',
+    retryable: false,
+    maybeExecuted: true,
+    arrived: 'unknown',
+    againstPeer: false,
+    passing: 'no',
+    meaning: 'an upload failed after it had consumed an input that cannot be reopened; the code is that of its cause',
+    remedy: 'see the cause; to try again, open the input again from its start, or pass reopenable(() => ...)',
+  },
   OUTPUT_INVALID: {
     code: 'INTERNAL',
     retryable: false,
