@@ -327,12 +327,15 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   }
 
   /**
-   * Snapshots an input for a call that is made later.
+   * Snapshots an input for a call that is made later. It stays a value if interceptors or `resume` will read it, and is
+   * encoded otherwise, so the method must have its shard already.
    *
    * @internal
    */
   capture(method: MethodRef, input: unknown): unknown {
-    return this.deps.interceptors.length > 0 ? copyInput(method.definition.kind, input) : captureInput(method, input);
+    const { kind, resume } = method.definition;
+    const isRead = this.deps.interceptors.length > 0 || resume !== undefined;
+    return isRead ? copyInput(kind, input) : captureInput(method, input);
   }
 
   /** Calls every target with `call`, which makes a unary call of this client. @internal */

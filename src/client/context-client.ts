@@ -19,6 +19,7 @@ import {
   watchSignals,
   withInheritedHeaders,
   withQueueBudget,
+  withShard,
 } from '../rpc/index.js';
 import { type ServiceScatter, serviceScatter, type WorkerResult } from './calls/broadcast.js';
 import {
@@ -126,8 +127,9 @@ export class ContextClient implements Caller<ClusterCallOptions> {
     // A poll needs no list of workers, and outlasts any failure to connect.
     if (isSharedPoll === true && !node.isReady) node.ready().catch(() => undefined);
     if (isSharedPoll === true || node.isReady) return await node.client.unary(method, input, this.within(options));
-    return await this.whenReady(method, input, options, (client, captured, within) =>
-      client.unary(method, captured, within),
+    const sharded = withShard(method, input);
+    return await this.whenReady(sharded, input, options, (client, captured, within) =>
+      client.unary(sharded, captured, within),
     );
   }
 
@@ -140,8 +142,9 @@ export class ContextClient implements Caller<ClusterCallOptions> {
   }
 
   serverStream(method: MethodRef, input: unknown, options: ClusterCallOptions = {}): AsyncGenerator<unknown> {
-    return this.replies({ method, input, options }, (client, captured, within) =>
-      client.serverStream(method, captured, within),
+    const sharded = withShard(method, input);
+    return this.replies({ method: sharded, input, options }, (client, captured, within) =>
+      client.serverStream(sharded, captured, within),
     );
   }
 

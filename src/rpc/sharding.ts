@@ -14,8 +14,9 @@ export function isSharded({ shardOf, partitioning }: AnyMethod): boolean {
 
 /** Adds the shard to the method of an actor's call, before the input is encoded. A partition's method has it from the start. */
 export function withShard(method: MethodRef, input: unknown): MethodRef {
-  const { name, definition } = method;
-  return definition.shardOf === undefined ? method : { name, definition, shard: definition.shardOf(input) };
+  const { name, definition, shard } = method;
+  if (definition.shardOf === undefined || shard !== undefined) return method;
+  return { name, definition, shard: definition.shardOf(input) };
 }
 
 /** Whether a worker has rejected a call because it does not own the shard. */

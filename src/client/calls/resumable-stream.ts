@@ -21,8 +21,8 @@ export async function* resumableStream(
     if (options.timeoutMs) Object.assign(options, { timeoutMs: Math.max(deadlineMs - openedMs, Number.EPSILON) });
     try {
       for await (const message of open(input, options)) {
-        // The consumer may modify the message.
-        input = resume(first, message);
+        // The consumer may modify the message. The function of a pooled handler runs in its runner, and returns a promise.
+        input = await resume(first, message);
         hasStarted = true;
         failures = 0;
         yield message;
