@@ -175,13 +175,12 @@ function withoutCopy(given: ClusterCallOptions | undefined): ClusterCallOptions 
   return { ...options, signal, headers: withPropagatedHeaders(context, options.headers) };
 }
 
-/** The functions of an actor method cannot be passed either, so the shard of its call has to be known by now. */
+/** The main thread could call `shardOf` only asynchronously, so the shard of an actor's call has to be known by now. */
 function withoutSchemas({ definition: given, ...method }: MethodRef): MethodRef {
   const {
     input: _input,
     output: _output,
     shardOf: _shardOf,
-    resume: _resume,
     streamRequest: _request,
     declaredErrors: _errors,
     ...definition
