@@ -86,7 +86,7 @@ export const SCENARIOS: Record<string, readonly [run: (client: Client) => Promis
   ],
   'resumes a stream after a drain': [
     async (client) => {
-      const events = [];
+      const events: FeedEvent[] = [];
       for await (const event of client.service(Feed).untilDrained(plain())) {
         if (events.push(event) === 1) await client.service(Control).replaceFeedWorker();
       }
