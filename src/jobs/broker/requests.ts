@@ -60,6 +60,9 @@ const token = text(64);
 const count = number(0, Number.MAX_SAFE_INTEGER, true);
 const message = bytes(LIMITS.jobMessageBytesMax);
 
+/** A client has up to 256 calls of each of the 4 writes in flight. */
+const sending = v.object({ session: token, number: count, awaited: v.optional(list(count, 1_024)) });
+
 const submission = v.object({
   id,
   input: message,
@@ -117,17 +120,25 @@ const report = v.variant('type', [
 const tokens = list(token, 4 * LIMITS.jobsPerWorkerMax);
 
 const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
+  session: sending,
   submit: v.object({
     method,
     jobs: v.lazy((jobs) => (isRecord(jobs) && 'upload' in jobs ? staged : submissions)),
     transaction: v.optional(message),
     requestId: v.optional(count),
     copy: v.optional(count),
+    sending: v.optional(sending),
     parent: v.optional(v.object({ method, id, token })),
     withStamps: v.boolean(),
     matchBy: v.optional(v.picklist(['input', 'id'])),
   }),
-  stage: v.object({ method, upload: token, part: count, jobs: v.pipe(submissions, v.nonEmpty('must not be empty')) }),
+  stage: v.object({
+    method,
+    upload: token,
+    part: count,
+    jobs: v.pipe(submissions, v.nonEmpty('must not be empty')),
+    sending: v.optional(sending),
+  }),
   wait: v.object({
     isBrief: v.optional(v.boolean()),
     jobs: list(
@@ -161,6 +172,7 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
     atMs: v.optional(count),
     requestId: v.optional(count),
     copy: v.optional(count),
+    sending: v.optional(sending),
   }),
   configure: v.object({
     method,
@@ -172,6 +184,7 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
     }),
     requestId: v.optional(count),
     copy: v.optional(count),
+    sending: v.optional(sending),
   }),
   queues: v.object({}),
   take: v.object({

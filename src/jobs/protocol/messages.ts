@@ -14,10 +14,12 @@ import type { JobAttempt, JobError, JobPriority, JobQueueStatus, JobSettings, Jo
 
 /** Every director serves it, and forwards to the leader. Each call may be retried. */
 export const JobService = defineService('flotilla.jobs', {
+  /** Returns the session that the client's writes have to name. */
+  session: ofUsers<Sending, string>(),
   /** The headers of this call become those of the jobs. */
   submit: ofUsers<SubmitRequest | StagedSubmit, SubmitReply>({ requestId: 'given' }),
   /** Sends some jobs of a later submit. It stores nothing. */
-  stage: ofUsers<StageRequest, object>(),
+  stage: ofUsers<StageRequest, object>({ requestId: 'generated' }),
   /** Replies when one of the jobs has ended or has other progress than `seen`, or after {@link HOLD_MS}. */
   wait: ofUsers<WaitRequest, readonly JobUpdate[]>({ isLongPoll: true }),
   get: ofUsers<GetRequest, JobUpdate>(),
@@ -80,8 +82,17 @@ export type AskedWith = Readonly<Record<string, string | null>>;
 export interface RequestCopy {
   /** A random number that all copies share. It also keeps a repeated submit from being reported as its own duplicate. */
   readonly requestId?: number | undefined;
-  /** Set if the client sends this request again, and higher each time. */
   readonly copy?: number | undefined;
+  /** Distinguishes the copies. The leader takes a request without it for the only copy. */
+  readonly sending?: Sending | undefined;
+}
+
+export interface Sending {
+  readonly session: string;
+  /** Grows with each copy of any request of the client. */
+  readonly number: number;
+  /** If set, the client has given up all sendings with lower numbers, except these. */
+  readonly awaited?: readonly number[] | undefined;
 }
 
 export interface SubmitRequest extends RequestCopy {
@@ -104,7 +115,7 @@ export interface StagedRef {
   readonly parts: number;
 }
 
-export interface StageRequest {
+export interface StageRequest extends RequestCopy {
   readonly method: string;
   /** A random id that the parts of one submit share. */
   readonly upload: string;
