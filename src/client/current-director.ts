@@ -16,6 +16,7 @@ import type { Directors, KnownDirector } from '../discovery/index.js';
 import type { RegistryWatcher } from '../registry/index.js';
 import { type CallOptions, type MethodRef, type NodeChannel, restoreMessage, watchSignals } from '../rpc/index.js';
 import type { CallEnvironment } from './calls/environment.js';
+import { isOutdated, JobSession } from './job-session.js';
 
 /**
  * Sends calls to the director from which the client currently receives the registry. A call that certainly did not
@@ -27,11 +28,10 @@ export class CurrentDirector implements DirectorCaller {
   private readonly directors: Directors;
   private readonly env: Pick<CallEnvironment, 'clock' | 'random' | 'waiting'>;
   private readonly slots = new KeyedSemaphore(LEADER_CALLS_MAX);
+  private readonly session = new JobSession((method, input) => this.leader(method, input, {}));
   private leaderHeardMs = Number.NEGATIVE_INFINITY;
   /** When a call for the leader last ran out of time. */
   private leaderMissedMs = Number.NEGATIVE_INFINITY;
-  /** Shared by all calls, because an interceptor may repeat a submit in another call. */
-  private lastCopy = 0;
   /** The director that has received the latest call for the leader. */
   private relay: KnownDirector | undefined;
 
@@ -61,32 +61,42 @@ export class CurrentDirector implements DirectorCaller {
     const { timeoutMs = LEADER_WAIT_MS, idempotent = true, context } = given;
     // Idle workers only poll, so they do not all connect to a new leader together.
     const onHeaders = method.definition.isLongPoll === true ? undefined : this.directors.route.onHeaders;
+    // The call may be sent later, when its caller has reused the object.
+    const headers = given.headers && { ...given.headers };
     // Without `idempotent`, no call is sent as 0-RTT data.
-    const options: CallOptions = { ...given, timeoutMs, idempotent: false, onHeaders };
+    const options: CallOptions = { ...given, headers, timeoutMs, idempotent: false, onHeaders };
     if (!this.slots.tryAcquire(method.name)) await this.waitForSlot(method.name, timeoutMs, watchSignals(given));
     const attempts = new Attempts(LEADER_RETRY, this.env.clock.nowMs() + timeoutMs);
-    const nextCopy = this.copiesOf(method, input);
+    const { requestId } = method.definition;
+    const write = requestId && {
+      ...(restoreMessage(input) as object),
+      ...(requestId === 'generated' && { requestId: this.env.random.int(2 ** 32) }),
+    };
     let history: string | undefined;
     const send: Send = async (channel, abandoned) => {
       const { clusterId } = this.directors;
       if (!attempts.maybeExecuted) history = clusterId;
-      if (method.definition.requestId !== undefined && (history ?? clusterId) !== clusterId) throw historyEnded();
+      if (write !== undefined && (history ?? clusterId) !== clusterId) throw historyEnded();
       const timed = this.optionsOf(attempts, options, abandoned);
-      const isExtended = given.timeoutMs === undefined && !attempts.maybeExecuted;
-      return await channel.unary(method, nextCopy(), isExtended ? { ...timed, timeoutMs: ATTEMPT_MS_MAX } : timed);
+      const call = (request: unknown) =>
+        channel.unary(method, request, isExtended(attempts, given) ? { ...timed, timeoutMs: ATTEMPT_MS_MAX } : timed);
+      return await (write === undefined ? call(input) : this.session.send(write, call));
     };
+    const attempt = () => this.attempt(method, send, attempts, idempotent);
     const isOver = (): boolean => context?.signal.aborted === true || context?.remainingMs() === 0;
     try {
-      const reply = await this.retry(() => this.attempt(method, send, attempts, idempotent), {
+      const reply = await this.retry(write === undefined ? attempt : () => this.inSession(attempt, attempts, given), {
         attempts,
         options,
         mayRetry: (error) => idempotent && !isOver() && isTransient(error, LEADER_RETRY.exceptions),
         explain: (error) => noLeader(error, attempts),
       });
       this.leaderHeardMs = this.env.clock.nowMs();
+      if (write !== undefined) this.session.end(write, false);
       return reply;
     } catch (error) {
       if (RpcError.from(error).reason === 'NO_LEADER') this.leaderMissedMs = this.env.clock.nowMs();
+      if (write !== undefined) this.session.end(write, RpcError.from(error).maybeExecuted);
       throw error;
     } finally {
       this.slots.release(method.name);
@@ -98,19 +108,25 @@ export class CurrentDirector implements DirectorCaller {
     return this.relay?.isUsable === true && this.relay.calls.size > 0 ? this.relay : undefined;
   }
 
-  /** Returns the input for each sending of a request. The copies of a write are numbered, so that the leader can ignore a late one. */
-  private copiesOf(method: MethodRef, input: unknown): () => unknown {
-    const { requestId } = method.definition;
-    const first =
-      requestId === 'generated'
-        ? { ...(restoreMessage(input) as object), requestId: this.env.random.int(2 ** 32) }
-        : input;
-    let sendings = 0;
-    return () => {
-      sendings += 1;
-      if (sendings === 1 || requestId === undefined) return first;
-      return { ...(restoreMessage(first) as object), copy: ++this.lastCopy };
-    };
+  /** Makes an attempt of a write once the session is open, and repeats it if the leader no longer knows that session. */
+  private async inSession(attempt: () => Promise<unknown>, attempts: Attempts, given: CallOptions): Promise<unknown> {
+    const { clock } = this.env;
+    for (const signal = watchSignals(given); ;) {
+      const opening = this.session.open();
+      const isPatient = isExtended(attempts, given) && !attempts.hasRetried;
+      const waitMs = isPatient ? ATTEMPT_MS_MAX : attempts.deadlineMs - clock.nowMs();
+      if (opening !== undefined && !(await waitAtMost(clock, waitMs, opening, signal))) {
+        if (signal?.aborted === true) throw setOrigin(abortError(signal, false), 'cluster');
+        throw RpcError.of('NO_LEADER', this.watcher.lastError?.message ?? 'the directors have no leader');
+      }
+      try {
+        return await attempt();
+      } catch (error) {
+        if (!isOutdated(error)) throw error;
+        // The rejected request may have needed minutes on a slow link.
+        if (isExtended(attempts, given)) attempts.deadlineMs = clock.nowMs() + LEADER_WAIT_MS;
+      }
+    }
   }
 
   /** One attempt of {@link leader}. */
@@ -276,6 +292,10 @@ interface Retries {
 
 function isUnexecuted({ maybeExecuted }: RpcError): boolean {
   return !maybeExecuted;
+}
+
+function isExtended({ maybeExecuted }: Attempts, { timeoutMs }: CallOptions): boolean {
+  return timeoutMs === undefined && !maybeExecuted;
 }
 
 /** Only the former cluster could have recognised a second copy of the write. */

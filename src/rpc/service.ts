@@ -85,8 +85,8 @@ export interface MethodDefinition<
   /** Set if directors hold the calls until they have news, so that a late reply says nothing about the director. @internal */
   readonly isLongPoll?: boolean;
   /**
-   * Set for a write that directors serve. Its copies are numbered, so that the leader can ignore a late one. They are recognised
-   * by a `requestId` that is either `generated` for the call or `given` in the request.
+   * Set for a write that directors serve. Its copies name a session, so that the leader can reject a late one. They share
+   * a `requestId` that is either `generated` for the call or `given` in the request.
    *
    * @internal
    */

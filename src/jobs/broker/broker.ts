@@ -116,6 +116,7 @@ export class JobBroker {
       // An ended broker answers the polls that it holds, and must not renew their claims.
       return await reply.finally(() => this.ended.throwIfAborted());
     }
+    if ('sending' in request.input) this.table.copies.admit(request.input);
     if (request.operation === 'stage') {
       this.submissions.staged.add(request.input, peer);
       return {};
@@ -171,21 +172,24 @@ export class JobBroker {
     signal?: AbortSignal,
   ): unknown {
     const { queries, submissions } = this;
+    const { copies } = this.table;
+    if (operation === 'session') return copies.renew(input, this.deps.random);
     if (operation === 'submit') return submissions.submit(input, peer, headers);
     if (operation === 'wait') return queries.wait(input, peer, signal);
     if (operation === 'get') return queries.get({ askedWith: headers, ...input }, peer);
     if (operation === 'list') return queries.list({ askedWith: headers, ...input }, peer, signal);
     if (operation === 'children') return queries.children({ askedWith: headers, ...input }, peer, signal);
-    if (operation === 'change' || operation === 'configure') this.table.copies.admit(input);
     if (operation === 'change') {
       const request = { askedWith: headers, ...input };
-      return this.changes.apply(request, peer).then(() => queries.brief(request, peer));
+      return copies.once(input, () => this.changes.apply(request, peer)).then(() => queries.brief(request, peer));
     }
     if (operation !== 'configure') return queries.queues(peer, headers, signal);
     this.quota.checkWrite();
     const queue = submissions.queueOf(input.method, peer);
-    this.table.configure(queue, input.settings, peer.may(ADMINISTER) ? undefined : toSubmitter(peer));
-    return queue.settings;
+    const author = peer.may(ADMINISTER) ? undefined : toSubmitter(peer);
+    return copies
+      .once(input, async () => this.table.configure(queue, input.settings, author))
+      .then(() => queue.settings);
   }
 
   /** Starts what the latest changes have made possible. */

@@ -25,8 +25,8 @@ import {
   submitterOf,
 } from './record.js';
 import { decodeRecord, encodeRecord } from './record-codec.js';
+import { RequestCopies } from './request-copies.js';
 import { haveSameLimits, type RetentionRule, rulesAfter } from './retention.js';
-import { SubmitCopies } from './submit-copies.js';
 
 /** All jobs. Every change goes through it, which keeps the store, the indexes and the quota consistent. */
 export class JobTable {
@@ -39,7 +39,7 @@ export class JobTable {
     (child) => this.release(child),
   );
   readonly families: FamilyStore;
-  readonly copies: SubmitCopies;
+  readonly copies = new RequestCopies();
   /** Called when a job gets its first unfinished descendant, and when the last one ends. */
   onChildrenChange: ((parent: JobEntry) => void) | undefined;
   bytes = 0;
@@ -58,7 +58,6 @@ export class JobTable {
     this.journal = journal;
     this.clock = clock;
     this.families = new FamilyStore(this, clock);
-    this.copies = new SubmitCopies(clock);
   }
 
   /** Builds the indexes from the store. */

@@ -64,7 +64,7 @@ export class Submissions {
     const jobs = 'upload' in given.jobs ? this.staged.jobsOf(given.jobs, peer) : given.jobs;
     const request = { ...given, jobs };
     for (let wait = this.obstacle(method, jobs); wait !== undefined; wait = this.obstacle(method, jobs)) await wait;
-    table.copies.admit(request, jobs[0]?.id);
+    table.copies.admit(request);
     if ('upload' in given.jobs) this.staged.release(given.jobs.upload, peer);
     const attempt = request.parent && families.attemptOf(request.parent, peer);
     if (attempt !== undefined) this.quota.checkWrite();

@@ -33,6 +33,7 @@ describe('a job request at the directors', () => {
 
   it('may have been executed if the leader is deposed after storing it, however the submit ends', async () => {
     const { client, work, run, advance } = await jobCluster();
+    await run(work.safe.all([]));
     JobBroker.prototype.handle = async function (...args) {
       await handle.apply(this, args);
       throw RpcError.of('NO_LEADER', 'another director has taken over the jobs');

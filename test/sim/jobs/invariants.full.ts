@@ -5,6 +5,7 @@ import { JobQuota } from '../../../src/jobs/broker/job-quota.js';
 import { MethodHealth } from '../../../src/jobs/broker/method-health.js';
 import { Placement } from '../../../src/jobs/broker/placement.js';
 import { Queries } from '../../../src/jobs/broker/queries.js';
+import { RequestCopies } from '../../../src/jobs/broker/request-copies.js';
 import type { WorkerPool } from '../../../src/jobs/broker/worker-pool.js';
 import { Attempt } from '../../../src/jobs/runner/attempt.js';
 import { JobRunner } from '../../../src/jobs/runner/job-runner.js';
@@ -80,6 +81,7 @@ const MUTANTS: readonly [name: string, breaks: RegExp, target: object, method: s
     'onRead',
     () => undefined,
   ],
+  ['admits every copy of a request', /a late copy changes nothing/, RequestCopies.prototype, 'admit', () => undefined],
   ['has no quota', /stays within its quota/, JobQuota.prototype, 'checkSubmit', () => undefined],
 ];
 

@@ -219,7 +219,7 @@ describe('a durable job', () => {
 
   it('does not repeat the transaction of a submit without jobs after a lost reply', async () => {
     const { client, work, run } = await jobCluster();
-    await run(work.once.list());
+    await run(work.once.all([]));
     const { handle } = JobBroker.prototype;
     JobBroker.prototype.handle = async function (...request) {
       JobBroker.prototype.handle = handle;

@@ -2,13 +2,14 @@ import { expect } from 'chai';
 import { Prng, RpcError } from '../../../src/base/index.js';
 import { type Job, jobs } from '../../../src/jobs/index.js';
 import type { Worker } from '../../../src/worker/index.js';
+import { holdingFirstCopies } from './held-copies.js';
 import { itemsOf, jobCluster, outcomesOf, type Run, Work } from './job-cluster.js';
 
 /**
  * Submits and cancels jobs while workers are killed, drained, paused, cut off and broken, a poison job crashes them, and
  * leaders are paused and isolated. Meanwhile, a greedy client fills its quota and then loses its permission. At the end,
  * another client asks for a personal job.
- * Each check names a guarantee.
+ * The first copies of some requests arrive after another fault. Each check names a guarantee.
  */
 export async function simulateJobs(seed: number): Promise<void> {
   const world = new World(await jobCluster(`jobs-${seed}`, 3, { metadata: { jobBytesMax: '4MiB' } }), new Prng(seed));
@@ -19,6 +20,7 @@ export async function simulateJobs(seed: number): Promise<void> {
     if (step === (3 * seed + 1) % 8) await world.poison();
   }
   await world.check();
+  await world.deliverLate();
   await world.trespass();
 }
 
@@ -161,6 +163,24 @@ class World {
     const answers = await run(Promise.all([early, other.status().catch(reasonOf), other.remove().catch(reasonOf)]));
     const guarantee = `a personal job belongs to its caller ${this.callers[0]}`;
     expect(answers, guarantee).to.deep.equal(answers.map(() => 'FORBIDDEN'));
+  }
+
+  /** A job is submitted with a transaction and removed. Its id and the key are reused before the first copies of both requests arrive. */
+  async deliverLate(): Promise<void> {
+    const { client, work, run } = this.sim;
+    const options = { id: 'order', delayMs: 1e9 };
+    const transaction = { do: [{ put: 'order', value: 'paid' }] };
+    const deliver = await holdingFirstCopies(async () => {
+      await run(work.safe({}, { ...options, transaction }));
+      await run(work.safe.get('order').remove());
+    });
+    await run(client.metadata.put('order', 'refunded'));
+    const again = await run(work.safe({}, options));
+    await this.fault();
+    await run(again.status());
+    await run(deliver(this.sim.directors[this.random.int(3)]!));
+    const state = [(await run(again.status()))?.state, (await run(client.metadata.get('order')))?.text()];
+    expect(state, 'a late copy changes nothing').to.deep.equal(['delayed', 'refunded']);
   }
 
   private async submitFor(durationMs: number): Promise<void> {

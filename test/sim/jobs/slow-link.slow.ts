@@ -3,7 +3,6 @@ import { Prng, pause, RpcError, type SocketAddress } from '../../../src/base/ind
 import { loadJobBroker } from '../../../src/director/jobs.js';
 import { JobBroker } from '../../../src/jobs/broker/index.js';
 import { jobs } from '../../../src/jobs/index.js';
-import type { RequestCopy } from '../../../src/jobs/protocol/messages.js';
 import { Bottleneck } from '../bottleneck/bottleneck.js';
 import { SimulatedCluster } from '../cluster/simulated-cluster.js';
 import { itemsOf, Work } from './job-cluster.js';
@@ -21,15 +20,15 @@ describe('a submit that needs more than 20 s on a slow link', () => {
   for (const director of ['leader', 'follower'] as const) {
     it(`is stored through the ${director}, in its first attempt`, async () => {
       const { work, run, cluster } = await behindSlowLink(director);
-      const copies: unknown[] = [];
+      let copies = 0;
       JobBroker.prototype.handle = function (request, ...others) {
-        if (request.operation === 'submit') copies.push((request.input as RequestCopy).copy ?? 0);
+        if (request.operation === 'submit') copies += 1;
         return handle.call(this, request, ...others);
       };
       const startMs = cluster.clock.nowMs();
       await run(work.safe.all(ITEMS));
       expect(cluster.clock.nowMs() - startMs).to.be.above(28_000);
-      expect(copies).to.deep.equal([0]);
+      expect(copies).to.equal(1);
       expect(await run(work.safe.list())).to.have.length(ITEMS.length);
     });
   }
@@ -52,6 +51,7 @@ describe('a submit that needs more than 20 s on a slow link', () => {
 
   it('is not sent again once it may have been stored, because its job may be gone when the copy arrives', async () => {
     const { work, run } = await behindSlowLink();
+    await run(work.safe.all([]));
     JobBroker.prototype.handle = async function (...request) {
       JobBroker.prototype.handle = handle;
       await handle.apply(this, request);
