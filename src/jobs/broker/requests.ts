@@ -126,7 +126,6 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
     jobs: v.lazy((jobs) => (isRecord(jobs) && 'upload' in jobs ? staged : submissions)),
     transaction: v.optional(message),
     requestId: v.optional(count),
-    copy: v.optional(count),
     sending: v.optional(sending),
     parent: v.optional(v.object({ method, id, token })),
     withStamps: v.boolean(),
@@ -171,7 +170,6 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
     action: v.picklist(['cancel', 'retry', 'remove']),
     atMs: v.optional(count),
     requestId: v.optional(count),
-    copy: v.optional(count),
     sending: v.optional(sending),
   }),
   configure: v.object({
@@ -183,7 +181,6 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
       keepCount: v.exactOptional(count),
     }),
     requestId: v.optional(count),
-    copy: v.optional(count),
     sending: v.optional(sending),
   }),
   queues: v.object({}),

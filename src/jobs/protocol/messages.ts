@@ -82,7 +82,6 @@ export type AskedWith = Readonly<Record<string, string | null>>;
 export interface RequestCopy {
   /** A random number that all copies share. It also keeps a repeated submit from being reported as its own duplicate. */
   readonly requestId?: number | undefined;
-  readonly copy?: number | undefined;
   /** Distinguishes the copies. The leader takes a request without it for the only copy. */
   readonly sending?: Sending | undefined;
 }
