@@ -17,7 +17,9 @@ const sandbox = new Sandbox({});
 const node = ['--listen', '127.0.0.1:0', '--exit-with-parent'];
 try {
   await sandbox.run(['certs', 'init', '--directors', '1', '--workers', '3']);
-  const [, director] = await sandbox.start(['director', '--id', 'd1', ...node]).sees(/ready .*address=(\S+)/);
+  const [, director] = await sandbox
+    .start(['director', '--id', 'd1', '--in-memory', ...node])
+    .sees(/ready .*address=(\S+)/);
   const service = join(root, 'dist/examples/load-tests/worker.js');
   const startWorker = async (id) => {
     const worker = sandbox.start(['worker', '--id', id, '--join', director, '--service', service, ...node]);

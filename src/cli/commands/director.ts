@@ -1,8 +1,8 @@
 import { type Command, Option } from 'commander';
-import { formatAddress } from '../../base/index.js';
+import { formatAddress, isLoopback, parseAddress } from '../../base/index.js';
 import { ensureNodeCertificate } from '../../certs/index.js';
 import { definedOnly, mergeOptions, type Options } from '../../config/index.js';
-import { Director } from '../../director/index.js';
+import { Director, type DirectorOptions } from '../../director/index.js';
 import { letHeapGrow } from '../../system/index.js';
 import { type Finish, UsageError } from '../failure.js';
 import {
@@ -19,7 +19,7 @@ import {
   size,
   wholeNumber,
 } from '../input/flags.js';
-import { lacksData, missingInputError } from '../input/missing-director-input.js';
+import { isOneOfSeveral, missingInputError } from '../input/missing-director-input.js';
 import {
   addServingNode,
   type DashboardFlags,
@@ -39,6 +39,7 @@ interface DirectorFlags extends NodeServingFlags, DashboardFlags, AutoBackupFlag
   readonly id: string;
   readonly listen: string;
   readonly data?: string;
+  readonly inMemory?: boolean;
   readonly peers?: Readonly<Record<string, string>>;
   readonly join?: readonly string[];
   readonly advertise?: string;
@@ -67,9 +68,9 @@ export function addDirector(program: Command, finish: Finish): void {
       identifier,
     )
     .requiredOption('--listen <HOST:PORT>', 'UDP address to listen on; port 0 picks a free port', address)
-    .option(
-      '--data <DIR>',
-      'data directory, created if missing; required with --join or several --peers (default: none, all data is in memory)',
+    .option('--data <DIR>', 'data directory, created if missing (default: ID.flotilla in the working directory)')
+    .addOption(
+      new Option('--in-memory', 'run alone, and lose all data when the process ends (default: off)').conflicts('data'),
     )
     .option(
       '--peers <ID=HOST:PORT,...>',
@@ -111,7 +112,7 @@ export function addDirector(program: Command, finish: Finish): void {
       if (error.code !== 'commander.missingMandatoryOptionValue') throw error;
       throw missingInputError(command.opts<DirectorFlags>(), program.args);
     })
-    .action((flags: DirectorFlags) => finish(runDirector(flags, program.args)));
+    .action((flags: DirectorFlags) => finish(runDirector(flags)));
 }
 
 function addEtcdFlags(command: Command): Command {
@@ -157,18 +158,19 @@ function metadataOptions(flags: DirectorFlags): Options {
 const ETCD =
   'serve the key-value store to etcd v3 clients at this address; a port alone means 127.0.0.1 (default: off)';
 
-async function runDirector(flags: DirectorFlags, args: readonly string[]): Promise<number> {
-  checkMembership(flags, args);
+async function runDirector(flags: DirectorFlags): Promise<number> {
+  checkMembership(flags);
   letHeapGrow();
-  const { id, listen, certs, data: dataDir, bulkPort, peers, join, advertise, operators, etcd, etcdHttpWrites } = flags;
+  const { id, listen, certs, bulkPort, join, advertise, operators, etcd, etcdHttpWrites } = flags;
   const options = mergeOptions(undefined, servingOptionsOf(flags), {
     ...backupOptions(flags),
     ...metadataOptions(flags),
   });
   const logger = createLogger({ level: flags.logLevel, base: { role: 'director', id } });
   const audit = flags.audit === undefined ? undefined : auditFile(flags.audit, logger);
-  if (dataDir !== undefined) makeDataDirectory(dataDir);
   const tls = await ensureNodeCertificate({ dir: certs, role: 'director', id });
+  const dataDir = flags.inMemory ? undefined : (flags.data ?? `${id}.flotilla`);
+  if (dataDir !== undefined) makeDataDirectory(dataDir);
   const http = directorHttpOption(flags);
   const own = {
     id,
@@ -177,7 +179,7 @@ async function runDirector(flags: DirectorFlags, args: readonly string[]): Promi
     advertiseBulkPort: flags.advertiseBulkPort,
     advertise,
     dataDir,
-    peers,
+    peers: peersOf(flags),
     join,
     tls,
     operators,
@@ -207,7 +209,7 @@ async function runDirector(flags: DirectorFlags, args: readonly string[]): Promi
 }
 
 /** @throws UsageError when the flags contradict each other */
-function checkMembership(flags: DirectorFlags, args: readonly string[]): void {
+function checkMembership(flags: DirectorFlags): void {
   const { id, peers, join } = flags;
   if (peers !== undefined && join !== undefined) {
     throw new UsageError(
@@ -217,11 +219,21 @@ function checkMembership(flags: DirectorFlags, args: readonly string[]): void {
   if (peers !== undefined && peers[id] === undefined) {
     throw new UsageError(`option '--peers' does not include this director: add ${id}=HOST:PORT`);
   }
-  if (lacksData(flags)) {
-    const option = join === undefined ? 'peers' : 'join';
-    const reason = `option '--${option}' needs option '--data': a director that can lose its log and votes must not join others`;
-    throw missingInputError(flags, args, reason);
+  if (flags.inMemory && isOneOfSeveral(flags)) {
+    throw new UsageError(
+      "remove option '--in-memory': a director that can lose its log and votes must not join others",
+    );
   }
+}
+
+/**
+ * Without peers, a director with an empty directory first waits for a cluster of which it may have been a member. One on loopback
+ * with the default directory is its own peer and skips that wait. It still stops if such a cluster dials it.
+ */
+export function peersOf({ id, listen, advertise, data, peers, join }: DirectorFlags): DirectorOptions['peers'] {
+  const isLocal = advertise === undefined && isLoopback(parseAddress(listen).host);
+  if (!isLocal || data !== undefined || join !== undefined) return peers;
+  return peers ?? (async (own) => ({ [id]: own }));
 }
 
 /** Flags for the `backup` options. They override the `--config` file. */

@@ -5,18 +5,12 @@ import { UsageError } from '../failure.js';
 export interface GivenDirectorFlags {
   readonly id?: string;
   readonly listen?: string;
-  readonly data?: string;
   readonly peers?: Readonly<Record<string, string>>;
   readonly join?: readonly string[];
   readonly certs: string;
 }
 
-/** Whether the director is one of several, and has no data directory. */
-export function lacksData(flags: GivenDirectorFlags): boolean {
-  return flags.data === undefined && isOneOfSeveral(flags);
-}
-
-function isOneOfSeveral({ peers = {}, join }: GivenDirectorFlags): boolean {
+export function isOneOfSeveral({ peers = {}, join }: GivenDirectorFlags): boolean {
   return join !== undefined || Object.keys(peers).length > 1;
 }
 
@@ -25,14 +19,13 @@ function isOneOfSeveral({ peers = {}, join }: GivenDirectorFlags): boolean {
  *
  * @param args the command line as it was given, beginning with `director`
  */
-export function missingInputError(flags: GivenDirectorFlags, args: readonly string[], reason?: string): UsageError {
+export function missingInputError(flags: GivenDirectorFlags, args: readonly string[]): UsageError {
   const { certs, peers } = flags;
   const id = flags.id ?? exampleId(flags);
   const examples: Record<string, string> = {};
   if (flags.id === undefined) examples['--id'] = id;
   if (flags.listen === undefined)
     examples['--listen'] = peers === undefined ? '127.0.0.1:7401' : (peers[id] ?? 'HOST:PORT');
-  if (lacksData(flags)) examples['--data'] = `data/${id}`;
   const missing = Object.keys(examples);
   const commands = [[...args, ...Object.entries(examples).flat()]];
   if (!canProvideCertificate(certs, id)) {
@@ -45,7 +38,7 @@ export function missingInputError(flags: GivenDirectorFlags, args: readonly stri
   }
   const problem = `missing ${new Intl.ListFormat('en-GB').format(missing)}`;
   const example = commands.map(commandLine).join(' && ');
-  return new UsageError(`${reason === undefined ? '' : `${reason}; `}${problem}; for example, run: ${example}`);
+  return new UsageError(`${problem}; for example, run: ${example}`);
 }
 
 /** Only the user knows which of several directors this is, so that is a placeholder. */

@@ -13,7 +13,7 @@ export function makeDataDirectory(dir: string): void {
   } catch (error) {
     throw new FlotillaError(
       'FILE_UNUSABLE',
-      `--data ${dir} cannot be created (${systemCode(error)}); choose a writable directory`,
+      `the data directory ${dir} cannot be created (${systemCode(error)}); choose a writable one with --data`,
     );
   }
 }

@@ -38,7 +38,16 @@ describe('untrusted text with control characters', () => {
 
   before(async () => {
     await sandbox.run(['certs', 'init', '--directors', '1', '--workers', '1']);
-    director = sandbox.start(['director', '--id', 'd1', '--listen', '127.0.0.1:0', '--log-level', 'debug']);
+    director = sandbox.start([
+      'director',
+      '--id',
+      'd1',
+      '--listen',
+      '127.0.0.1:0',
+      '--in-memory',
+      '--log-level',
+      'debug',
+    ]);
     address = (await director.sees(/ready role=director .*address=(\S+)/))[1] ?? '';
     const odd = implement(defineService('odd', { echo: unary<unknown, string>(), fail: unary<unknown, never>() }), {
       echo: () => ODD,

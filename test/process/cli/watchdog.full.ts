@@ -16,7 +16,7 @@ describe('the watchdog of a worker', () => {
 
   before(async () => {
     await sandbox.run(['certs', 'init', '--directors', '1', '--workers', '1']);
-    const director = sandbox.start(['director', '--id', 'd1', '--listen', '127.0.0.1:0']);
+    const director = sandbox.start(['director', '--id', 'd1', '--in-memory', '--listen', '127.0.0.1:0']);
     env = { FLOTILLA_CONNECT: (await director.sees(READY))[1] ?? '' };
   });
 

@@ -242,7 +242,18 @@ describe('the dashboard in a browser', () => {
 
   it('asks for the token if the director requires one', async () => {
     const file = directors.sandbox.file('token.txt', 'a-secret-of-this-test');
-    const args = ['director', '--id', 'solo', '--listen', '127.0.0.1:0', '--http', '0', '--http-token', file];
+    const args = [
+      'director',
+      '--id',
+      'solo',
+      '--listen',
+      '127.0.0.1:0',
+      '--in-memory',
+      '--http',
+      '0',
+      '--http-token',
+      file,
+    ];
     const solo = directors.sandbox.start(args);
     const guarded = await browser.open((await solo.sees(/ dashboard=(\S+)/))[1] ?? '');
     await guarded.locator('#token').fill('a-wrong-one');

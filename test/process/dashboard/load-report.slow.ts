@@ -19,7 +19,8 @@ describe('the page of a load test', () => {
     if (browser === undefined) skip(this, 'Chromium is not installed');
     sandbox.file('app.mjs', LOAD_SERVICE);
     await sandbox.run(['certs', 'init', '--directors', '1', '--workers', '3']);
-    director = (await sandbox.start(['director', '--id', 'd1', ...node]).sees(/ready .*address=(\S+)/))[1] ?? '';
+    director =
+      (await sandbox.start(['director', '--id', 'd1', '--in-memory', ...node]).sees(/ready .*address=(\S+)/))[1] ?? '';
     sandbox.env = { FLOTILLA_CONNECT: director };
     await startWorker('w1');
   });

@@ -33,7 +33,7 @@ export class Deployment {
   async start(): Promise<void> {
     const certificates = await this.sandbox.run(['certs', 'init']);
     expect(certificates.code, certificates.stderr).to.equal(0);
-    const director = this.sandbox.start(['director', '--id', 'd1', '--listen', '127.0.0.1:0']);
+    const director = this.sandbox.start(['director', '--id', 'd1', '--in-memory', '--listen', '127.0.0.1:0']);
     [, this.director = ''] = await director.sees(/ready role=director id=d1 address=(\S+)/);
     this.client = await this.connect();
     await this.grant();

@@ -54,7 +54,7 @@ export class WorkloadCluster {
     const { sandbox } = this;
     await sandbox.run(['certs', 'init', '--directors', '1', '--workers', '2']);
     sandbox.main = this.main ?? sandbox.main;
-    const director = sandbox.start(['director', '--id', 'd1', ...NODE_FLAGS]);
+    const director = sandbox.start(['director', '--id', 'd1', '--in-memory', ...NODE_FLAGS]);
     this.nodes.set('d1', director);
     this.directors = (await director.sees(/ready .*address=(\S+)\s/))[1]!;
     this.clientOptions = clientOptions;

@@ -157,6 +157,7 @@ describe('the command line', () => {
       ['call', 'a.b', '--timeout', '-5'],
       ['call', 'a.b', '--filter', 'zone in ('],
       ['call', 'a.b', '--connect', 'nowhere'],
+      ['director', '--id', 'd1', '--listen', '127.0.0.1:0', '--data', 'd', '--in-memory'],
       ['director', '--id', 'a/b', '--listen', '127.0.0.1:0'],
       ['worker', '--listen', '127.0.0.1:0'],
       ['worker', '--listen', 'x', '--join', '127.0.0.1:1'],
@@ -192,8 +193,8 @@ describe('the command line', () => {
     const director = ['director', '--id', 'd1', '--listen', '127.0.0.1:0', '--certs', 'nowhere'];
     const peers = ['--peers', 'd1=127.0.0.1:1,d2=127.0.0.1:2'];
     for (const [args, text] of [
-      [[...director, ...peers], "'--peers' needs option '--data'"],
-      [[...director, '--join', '127.0.0.1:1'], "'--join' needs option '--data'"],
+      [[...director, ...peers, '--in-memory'], "remove option '--in-memory'"],
+      [[...director, '--join', '127.0.0.1:1', '--in-memory'], "remove option '--in-memory'"],
       [[...director, ...peers, '--join', '127.0.0.1:1', '--data', 'd'], "'--peers' is for a new cluster"],
       [[...director, '--peers', 'd2=127.0.0.1:2', '--data', 'd'], 'does not include this director: add d1='],
       [['up', '--directors', '3', '--listen', '127.0.0.1:65534'], 'fewer than 3 ports'],
@@ -220,9 +221,9 @@ describe('the command line', () => {
       [[], `--id, --listen and ${certificate}`, init, '--id d1 --listen 127.0.0.1:7401'],
       [['--id', 'x'], `--listen and ${certificate}`, init, '--listen 127.0.0.1:7401'],
       [['--peers', 'a=10.0.0.1:1'], `--id, --listen and ${certificate}`, init, '--id a --listen 10.0.0.1:1'],
-      [['--peers', peers, '--id', 'b'], `--listen, --data and ${shared}`, '', '--listen 10.0.0.2:1 --data data/b'],
-      [['--peers', peers], `--id, --listen, --data and ${shared}`, '', '--id ID --listen HOST:PORT --data data/ID'],
-      [['--join', '10.0.0.1:1', '--id', 'c', '--listen', '10.0.0.3:1'], `--data and ${shared}`, '', '--data data/c'],
+      [['--peers', peers, '--id', 'b'], `--listen and ${shared}`, '', '--listen 10.0.0.2:1'],
+      [['--peers', peers], `--id, --listen and ${shared}`, '', '--id ID --listen HOST:PORT'],
+      [['--join', '10.0.0.1:1', '--id', 'c'], `--listen and ${shared}`, '', '--listen 127.0.0.1:7401'],
     ] as const) {
       const given = ['director', '--certs', 'nowhere', ...args];
       const error = await failure(...given);

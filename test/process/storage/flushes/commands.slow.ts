@@ -63,7 +63,7 @@ describe('the system calls of commands', () => {
 
   it('backup flushes its file before it reports it', async () => {
     await sandbox.run(['certs', 'init', '--directors', '1', '--workers', '0']);
-    const director = sandbox.start(['director', '--id', 'd1', '--listen', '127.0.0.1:0']);
+    const director = sandbox.start(['director', '--id', 'd1', '--in-memory', '--listen', '127.0.0.1:0']);
     const [, address = ''] = await director.sees(/^flotilla: ready .* address=(\S+)/m);
     await expectFlushed(['backup', join(root, 'cluster.backup'), '--connect', address], /^wrote/);
   });
@@ -73,7 +73,7 @@ describe('the system calls of commands', () => {
     const disk = new TracedDisk(root, sandbox.dir);
     sandbox.prefix = straceTo(trace);
     const backups = ['--backup-folder', data, '--backup-interval', '1s'];
-    const director = sandbox.start(['director', '--id', 'd1', '--listen', '127.0.0.1:0', ...backups]);
+    const director = sandbox.start(['director', '--id', 'd1', '--in-memory', '--listen', '127.0.0.1:0', ...backups]);
     await director.sees(/Z\.backup"/, 'stderr');
     await director.signal('SIGTERM');
     expect(unflushedAt(/Z\.backup"/, disk, trace)).to.eql([]);
