@@ -9,6 +9,7 @@ import {
   type ClientRequest,
   type ClusterCallOptions,
   failedStream,
+  isCollection,
   isReopenable,
   JOB_PROGRESS,
   type JobCall,
@@ -203,10 +204,10 @@ function replies(
   }) as AsyncIterable<unknown>;
 }
 
-/** An array is copied as it is now; other inputs are read as the call proceeds. */
+/** An array or a `Set` is copied as it is now; other inputs are read as the call proceeds. */
 function forMainThread(input: unknown): Messages {
   const messages = messagesOf(input);
-  if (Array.isArray(messages) || isReopenable(messages)) return input as Messages;
+  if (isCollection(messages) || isReopenable(messages)) return input as Messages;
   return withMessages(input, new MessageSource(messages)) as Messages;
 }
 
