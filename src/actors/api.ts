@@ -10,7 +10,7 @@ export interface Actor<State> {
   /**
    * The call's own copy of the state. Unsaved changes in place are discarded if the handler throws or its last save is
    * rejected. Otherwise later calls see them, until the actor is deactivated. After the call, and in a `readOnly` method, this
-   * is the actor's current state, and changing it throws a `TypeError`.
+   * is the actor's current state, which is frozen: an assignment throws in strict mode, and is otherwise ignored.
    */
   readonly state: State;
   /** Higher than that of every earlier owner of the key. Pass it to other systems that the actor writes to. */
