@@ -5,6 +5,7 @@ import {
   operationError,
   REASONS,
   RpcError,
+  setCalledMethod,
   setOrigin,
 } from '../base/index.js';
 import { type JobServiceClient, nextUpdate } from './directors.js';
@@ -190,6 +191,6 @@ export class JobHandle<Out> implements Job<Out> {
     // The message is the handler's own. The stack tells which of a parent's many children has failed.
     const frames = (error.child === undefined ? '' : jobFrame(error.child)) + jobFrame(this);
     failure.stack = String(failure.stack).replace(/(?=\n {4}at )|$/, () => frames);
-    throw asOperationError(setOrigin(failure, originOfStored(error)));
+    throw asOperationError(setOrigin(setCalledMethod(failure, this.method), originOfStored(error)));
   }
 }

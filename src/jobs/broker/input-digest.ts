@@ -1,6 +1,6 @@
 /** A result replaces its job's input. A digest remains, so that a submit never gets the result of another input. */
 import { hash } from 'node:crypto';
-import { sortKeys } from '../../rpc/index.js';
+import { objectOf } from '../../base/index.js';
 import { fromBytes, toBytes } from '../protocol/messages.js';
 import type { JobRecord } from './record.js';
 
@@ -44,6 +44,14 @@ function withSortedKeys(input: Uint8Array): Uint8Array {
     // Its worker will reject it.
     return input;
   }
+}
+
+/** Returns a copy in which the keys of all plain objects are sorted. */
+function sortKeys(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(sortKeys);
+  if (typeof value !== 'object' || value === null || Object.getPrototypeOf(value) !== Object.prototype) return value;
+  const entries = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
+  return objectOf(entries.map(([key, member]) => [key, sortKeys(member)]));
 }
 
 const SORTED_BYTES_MAX = 4 * 1024;

@@ -2,7 +2,6 @@ import {
   type ErrorOrigin,
   isPublicReason,
   type LoggedFailure,
-  originOfUnmarked,
   type RpcCode,
   type RpcReason,
 } from '../../base/index.js';
@@ -93,7 +92,7 @@ export interface JobError extends LoggedFailure {
 
 /** The origin of an error that the leader has reported. */
 export function originOfStored(error: JobError): ErrorOrigin | undefined {
-  return error.isInternal === true || !isPublicReason(error.reason) ? 'cluster' : originOfUnmarked(error);
+  return error.isInternal === true || !isPublicReason(error.reason) ? 'cluster' : undefined;
 }
 
 export const REJECTED_INPUT_MESSAGE =
