@@ -46,6 +46,8 @@ export const LIMITS = {
   messageElementsMax: 500_000,
   /** Memory of a schema's copy of the objects with sparse integer keys in one message. `{ 1000: 1 }` takes 12 kB. */
   schemaCopyBytesMax: 64 * MiB,
+  /** Violations in one message that a schema with `catch`, `fallback` or an intersection may collect. Each nested part counts them again. */
+  schemaViolationsMax: 50_000,
   /** Entries of a `Set` or `Map` with numeric keys, if their hashes collide or the receiver lacks the feature `number-keys`. */
   messageNumberKeysMax: BROWSER_LIMITS.messageNumberKeysMax,
   /** In-flight calls per connection. A call id has a 16-bit slot. */
