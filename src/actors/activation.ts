@@ -3,9 +3,11 @@ import {
   clusterError,
   errorFields,
   FlotillaError,
+  isOperationError,
   isPermanentRejection,
   type LoggedFailure,
   newFailureId,
+  originOf,
   RpcError,
 } from '../base/index.js';
 import { chainOf } from '../client/index.js';
@@ -366,16 +368,18 @@ export class Activation {
 
   private loadError(error: unknown): RpcError {
     const why = 'its state could not be loaded';
-    if (error instanceof RpcError) {
-      if (error.reason === 'APPLICATION') return asRejection(error.copy({ maybeExecuted: false }));
-      if (!isPermanentRejection(error)) return this.moved(`${why}: ${error.message}`);
-      return asRejection(error.copy({ maybeExecuted: false }, `${this.title}: ${why}: ${error.message}`));
-    }
+    const isOfStore = error instanceof RpcError;
+    if (isOfStore && error.reason === 'APPLICATION') {
+      // The application's store, or `migrate` above, has written it for the caller.
+      const isWritten = !isOperationError(error) && originOf(error) !== 'exception';
+      if (isWritten) return asRejection(error.copy({ maybeExecuted: false }));
+    } else if (isOfStore && !isPermanentRejection(error)) return this.moved(`${why} (${error.reason})`);
     const logged = this.logFailure('error', 'the state of an actor could not be loaded', error);
-    const isFinal = error instanceof FlotillaError;
-    const message = `${this.title}: ${why}: ${isFinal ? error.message : 'see the log of the worker'}`;
-    const options = { retryable: !isFinal, maybeExecuted: false, ...logged };
-    return asRejection(clusterError(isFinal ? 'FAILED_PRECONDITION' : 'UNAVAILABLE', message, options));
+    const retryable = isOfStore ? error.retryable : !(error instanceof FlotillaError);
+    const finalCode = isOfStore ? 'INTERNAL' : 'FAILED_PRECONDITION';
+    const message = `${this.title}: ${why}: see the log of the worker`;
+    const options = { retryable, maybeExecuted: false, ...logged };
+    return asRejection(clusterError(retryable ? 'UNAVAILABLE' : finalCode, message, options));
   }
 
   private logFailure(level: 'warn' | 'error', message: string, thrown: unknown, fields?: object): LoggedFailure {

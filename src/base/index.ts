@@ -58,12 +58,10 @@ export {
   isOperationError,
   isPermanentRejection,
   isPublicReason,
-  isSchemaMismatch,
   messageOf,
   operationError,
   operationErrorFrom,
   originOfThrown,
-  originOfUnmarked,
   RpcError,
   type RpcErrorOptions,
   rejectAtCaller,
@@ -71,18 +69,16 @@ export {
   schemaMismatch,
   unsupportedFormat,
   withOrigin,
-  withoutInternalDetails,
 } from './errors/errors.js';
 export { isFailureId, type LoggedFailure, loggedFailureOf, newFailureId } from './errors/failure-id.js';
 export { loggableError } from './errors/loggable.js';
 export {
   calledMethodOf,
   type ErrorOrigin,
+  isInternalOrigin,
   originOf,
-  rejectedInputOf,
   setCalledMethod,
   setOrigin,
-  setRejectedInput,
 } from './errors/origin.js';
 export { RPC_CODES, type RpcCode, SERVER_FAULTS } from './errors/reason-row.js';
 export { SETUP_REASONS } from './errors/setup-reasons.js';

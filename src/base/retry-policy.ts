@@ -225,8 +225,7 @@ export class Attempts {
     }
     const names = this.failedAttempts.map(({ node, reason }) => (node === undefined ? reason : `${reason} at ${node}`));
     if (this.failures > names.length) names.splice(-1, 0, '...');
-    const origin = originOf(error);
-    const mayBeShown = isPublicReason(error.reason) || origin === 'handler' || origin === 'reworded';
+    const mayBeShown = isPublicReason(error.reason) || originOf(error) === 'handler';
     const list = mayBeShown ? '' : ` (${this.failures} attempts: ${names.join(', ')})`;
     const executed = this.maybeExecuted ? { maybeExecuted: true } : {};
     return error.copy({ ...executed, attempts: [...this.failedAttempts] }, error.message + list);

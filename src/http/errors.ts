@@ -8,7 +8,6 @@ import {
   RpcError,
   type RpcReason,
   rowOf,
-  withoutInternalDetails,
 } from '../base/index.js';
 import { isShed } from '../rpc/index.js';
 import type { ErrorJson } from './browser/gateway-error.js';
@@ -50,15 +49,22 @@ export function publicError(thrown: unknown): RpcError {
     } as const;
     return new RpcError('UNAVAILABLE', 'the cluster has denied access; see the log of the gateway', options);
   }
-  if (isInternalError(thrown)) return thrown.copy({ details: undefined }, 'the service could not complete the call');
-  if (isPublicReason(thrown.reason)) return withoutInternalDetails(thrown);
+  if (isInternalError(thrown)) {
+    const message = 'the service could not complete the call';
+    // The invalid input is not that of the HTTP client, but for example that of a call by `authenticate`.
+    if (thrown.reason === 'INPUT_INVALID') return RpcError.of('HANDLER_FAILED', message, loggedFailureOf(thrown));
+    return thrown.copy({ details: undefined }, message);
+  }
+  if (isPublicReason(thrown.reason)) return thrown;
   const { reason, maybeExecuted, retryAfterMs = 0 } = thrown;
   // 429 would tell the user that their own requests are too many.
   if (isShed(thrown)) {
     return new RpcError('UNAVAILABLE', 'the service is overloaded', { reason, maybeExecuted, retryAfterMs });
   }
-  const excess = reason === 'MESSAGE_TOO_LARGE' && EXCEEDED_LIMIT.exec(thrown.message);
-  if (excess) return thrown.copy({ details: undefined }, excess[0]);
+  // Before a handler has run, the message is the request. A list of attempts would name nodes.
+  if (reason === 'MESSAGE_TOO_LARGE' && !maybeExecuted && thrown.attempts === undefined) {
+    return thrown.copy({ details: undefined });
+  }
   if (lacksPermission(thrown)) {
     const message = 'a node of the cluster was denied access; see the log of the gateway';
     return RpcError.of('HANDLER_FAILED', message, loggedFailureOf(thrown));
@@ -71,18 +77,12 @@ export function publicError(thrown: unknown): RpcError {
 function isDenial(error: RpcError): boolean {
   if (error.code === 'UNAUTHENTICATED') return !isPublicReason(error.reason) || isInternalError(error);
   // A worker that lacks the permissions for its actors or partitions rejects calls with another code.
-  if (error.code !== 'PERMISSION_DENIED') return false;
-  // Once a handler has run, the denial may be that of a nested call. The message begins with the role that was denied.
-  return lacksPermission(error) && (!error.maybeExecuted || error.message.startsWith('client '));
+  return error.code === 'PERMISSION_DENIED' && lacksPermission(error);
 }
 
 function lacksPermission({ reason, details }: RpcError): boolean {
   return reason === 'FORBIDDEN' && isRecord(details) && details.right !== undefined;
 }
-
-/** The beginning of an error that gives a count and its limit. The path after it may contain the keys of a reply. */
-const EXCEEDED_LIMIT =
-  /^the \w+ has [\w ,]+, but the limit [\w .,]+\d|^a message (of \d+ bytes )?is larger than (the )?\d+ bytes( allowed)?/;
 
 export type Limited = 'message' | 'upload';
 

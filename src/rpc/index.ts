@@ -96,7 +96,6 @@ export {
 export { declaredError } from './server/declared-error.js';
 export { asRejection, isHandlerFailure, withPublicDetail } from './server/handler-error.js';
 export { holdingOutput } from './server/handler-output.js';
-export { sortKeys } from './server/input-digest.js';
 export type { JobCall } from './server/job-call.js';
 export type { LocalCall, LocalReceiver } from './server/local-call.js';
 export { LocalCalls, type LocalRequest } from './server/local-calls.js';

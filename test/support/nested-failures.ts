@@ -58,6 +58,7 @@ interface Failure {
 }
 
 const BUSY = ['UNAVAILABLE', 'APPLICATION'] as const;
+const FAILED = ['INTERNAL', 'HANDLER_FAILED'] as const;
 const INVALID = ['INVALID_ARGUMENT', 'INPUT_INVALID'] as const;
 
 /** Each error has `maybeExecuted: false`, although the handler has not stated that. */
@@ -105,22 +106,22 @@ export const FAILURES = {
   'an actor that cannot load': { error: BUSY, run: ({ client }) => Account.at(client, 'a').credit(null) },
   'a missing worker': { error: BUSY, run: ({ client }) => client.service(Missing).get(null) },
   'a missing permission': {
-    error: ['PERMISSION_DENIED', 'FORBIDDEN'],
+    error: FAILED,
     run: ({ client }) => client.service(Stock).secret(null),
   },
-  'a rejected input': { error: INVALID, run: ({ client }) => client.service(Stock).checked(-1) },
-  'an unencodable input': { error: INVALID, run: ({ client }) => client.service(Stock).busy(Symbol() as never) },
-  'an input that is no stream': { error: INVALID, run: ({ client }) => client.service(Stock).busyUpload(1 as never) },
+  'a rejected input': { error: FAILED, run: ({ client }) => client.service(Stock).checked(-1) },
+  'an unencodable input': { error: FAILED, run: ({ client }) => client.service(Stock).busy(Symbol() as never) },
+  'an input that is no stream': { error: FAILED, run: ({ client }) => client.service(Stock).busyUpload(1 as never) },
   'an invalid option': {
-    error: INVALID,
+    error: FAILED,
     run: ({ client }) => client.service(Stock).busy(null, { timeoutMs: 'soon' as never }),
   },
   'an invalid header': {
-    error: INVALID,
+    error: FAILED,
     run: ({ client }) => readAll(client.service(Stock).busyStream(null, { headers: { a: 1 as never } })),
   },
   'an invalid filter': {
-    error: INVALID,
+    error: FAILED,
     run: ({ client }) =>
       client
         .service(Stock)
@@ -132,20 +133,20 @@ export const FAILURES = {
     run: ({ client }) => client.service(Stock).busy(null, { signal: AbortSignal.abort(busyError()) }),
   },
   'a forbidden write': {
-    error: ['PERMISSION_DENIED', 'FORBIDDEN'],
+    error: FAILED,
     run: ({ client }) => client.metadata.put('k', 'v'),
   },
-  'a forbidden lock': { error: ['PERMISSION_DENIED', 'FORBIDDEN'], run: ({ client }) => client.metadata.lock('k') },
+  'a forbidden lock': { error: FAILED, run: ({ client }) => client.metadata.lock('k') },
   'a forbidden watch': {
-    error: ['PERMISSION_DENIED', 'FORBIDDEN'],
+    error: FAILED,
     run: async ({ client }) => await readAll(await client.metadata.watch({ prefix: 'k' })),
   },
   'a forbidden job': {
-    error: ['PERMISSION_DENIED', 'FORBIDDEN'],
+    error: FAILED,
     run: ({ client }) => jobs(client).service(Missing).get(null),
   },
   'an invalid job id': {
-    error: INVALID,
+    error: FAILED,
     run: ({ client }) =>
       jobs(client)
         .service(Stock)

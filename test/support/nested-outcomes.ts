@@ -1,6 +1,7 @@
 /** Makes the outer calls of `nested-failures.ts`, and checks how often their handlers run. */
 import { expect } from 'chai';
 import { implementActor } from '../../src/actors/index.js';
+import type { RpcCode, RpcReason } from '../../src/base/index.js';
 import { type ClusterClient, type Implementation, implement, RpcError } from '../../src/index.js';
 import { Account, busyError, FAILURES, type Order, REJECTIONS, readAll, Shop, Stock } from './nested-failures.js';
 
@@ -57,11 +58,12 @@ export class NestedOutcomes {
   }
 
   /** Checks that each failure of an operation reaches the caller after one run, with `maybeExecuted`. */
-  async expectOneRun(call: (order: Order) => Promise<unknown>, failures = NESTED): Promise<void> {
+  async expectOneRun(call: (order: Order) => Promise<unknown>, failures = NESTED, isRelayed = false): Promise<void> {
     const actual: Record<string, Outcome> = {};
     const expected: Record<string, Outcome> = {};
     for (const failure of failures) {
-      const [code, reason] = FAILURES[failure].error;
+      const { error } = FAILURES[failure];
+      const [code, reason] = isRelayed ? relayed(error) : error;
       actual[failure] = await this.of(call, failure);
       expected[failure] = { runs: 1, code, reason, maybeExecuted: true };
     }
@@ -83,6 +85,12 @@ interface Outcome extends Pick<RpcError, 'code' | 'reason' | 'maybeExecuted'> {
 }
 
 const NESTED = Object.keys(FAILURES) as readonly (keyof typeof FAILURES)[];
+
+/** What a second handler makes of an error that it passes on. */
+function relayed([code, reason]: readonly [RpcCode, RpcReason]): readonly [RpcCode, RpcReason] {
+  if (reason === 'INPUT_INVALID' || code === 'PERMISSION_DENIED') return ['INTERNAL', 'HANDLER_FAILED'];
+  return [code, reason === 'HANDLER_FAILED' ? 'APPLICATION' : reason];
+}
 
 function reject(): never {
   throw busyError();

@@ -117,12 +117,8 @@ function keyedSchema(schema: StandardSchemaV1): StandardSchemaV1 & { partSchema:
     const { key, input } = (message ?? {}) as Partial<KeyedInput>;
     if (typeof key !== 'string')
       return { issues: [{ message: 'an actor takes { key, input }, with a string as key' }] };
-    const wrap = (
-      result: StandardSchemaV1.Result<unknown>,
-    ): StandardSchemaV1.Result<unknown> & { checkedPart?: unknown } =>
-      result.issues === undefined
-        ? { value: { key, input: result.value } }
-        : { issues: result.issues, checkedPart: input };
+    const wrap = (result: StandardSchemaV1.Result<unknown>): StandardSchemaV1.Result<unknown> =>
+      result.issues === undefined ? { value: { key, input: result.value } } : result;
     const result = schema['~standard'].validate(input);
     return isPromise(result) ? result.then(wrap) : wrap(result);
   };

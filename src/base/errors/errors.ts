@@ -3,16 +3,7 @@ import { isError } from '../realms.js';
 import { REASONS, type RpcReason } from './error-table.js';
 import { type LoggedFailure, loggedFailureOf } from './failure-id.js';
 import { FlotillaError } from './flotilla-error.js';
-import {
-  calledMethodOf,
-  type ErrorOrigin,
-  isInternalOrigin,
-  originOf,
-  rejectedInputOf,
-  setCalledMethod,
-  setOrigin,
-  setRejectedInput,
-} from './origin.js';
+import { calledMethodOf, type ErrorOrigin, isInternalOrigin, originOf, setCalledMethod, setOrigin } from './origin.js';
 import type { RpcCode } from './reason-row.js';
 
 export { FlotillaError };
@@ -97,8 +88,8 @@ export class RpcError extends Error {
 
   /**
    * Returns a new error with the same fields, except those in `changes`. A copy of a nested call's error still describes that
-   * call, unless `changes` has `maybeExecuted: false`. A gateway shows a new `message` and new details, unless the message only
-   * extends or truncates a hidden one.
+   * call, unless `changes` has `maybeExecuted: false`. If a caller would not get the text of this error, it does not get that of
+   * the copy either: create a new error for that.
    */
   copy(changes: RpcErrorOptions = {}, message = this.message): RpcError {
     const { reason, details, retryable, maybeExecuted, retryAfterMs, cause, attempts } = this;
@@ -115,7 +106,6 @@ export class RpcError extends Error {
     });
     if (isOperationError(this) && changes.maybeExecuted !== false) asOperationError(copy);
     setCalledMethod(copy, calledMethodOf(this));
-    setRejectedInput(copy, rejectedInputOf(this));
     return setOrigin(copy, originOfCopy(this, copy));
   }
 
@@ -200,38 +190,14 @@ export function originOfThrown(thrown: RpcError): ErrorOrigin | undefined {
   return isOwn && (thrown.reason === 'INPUT_INVALID' || thrown.reason === 'UNAUTHENTICATED') ? 'handler' : 'cluster';
 }
 
-/** The parts of an internal error stay internal until a copy replaces them. */
+/** A copy that is no longer the error of an operation still has the text of one. */
 function originOfCopy(original: RpcError, copy: RpcError): ErrorOrigin | undefined {
-  const origin = originOfThrown(original);
-  const isInternal = isInternalOrigin(origin);
-  const isQuoted = copy.message.includes(original.message) || original.message.startsWith(copy.message);
-  if (origin === 'reworded' || (isInternal && !isQuoted)) {
-    return copy.details !== undefined && copy.details === original.details ? 'reworded' : 'handler';
-  }
-  if (isOperationError(copy) === isOperationError(original)) return originOf(original);
-  // The copy is no longer the error of an operation, but it still has the text of one.
-  return isInternal ? 'cluster' : origin;
+  return isOperationError(copy) === isOperationError(original) ? originOf(original) : originOfThrown(original);
 }
 
-/** Infers the origin of the error of a stored job, whose record has none. */
-export function originOfUnmarked(error: Pick<RpcError, 'reason' | 'message'>): ErrorOrigin | undefined {
-  if (error.reason !== 'INPUT_INVALID') return undefined;
-  return isSchemaMismatch(error) ? 'schema' : 'handler';
-}
-
-/** Begins the message of a schema's error. The wire protocol specifies these words, and {@link isSchemaMismatch} depends on them. */
+/** Begins the message of a schema's error. The wire protocol specifies these words, and a log omits what follows them. */
 export function schemaMismatch(which: 'input' | 'output'): string {
   return `the ${which} does not match its schema`;
-}
-
-/** Whether a schema has rejected an input, at any depth of nested calls. The message may then quote that input. */
-export function isSchemaMismatch({ message }: Pick<RpcError, 'message'>): boolean {
-  return message.includes(schemaMismatch('input'));
-}
-
-/** Removes the details that a copy with a new message has inherited from an internal error. */
-export function withoutInternalDetails(error: RpcError): RpcError {
-  return isPublicReason(error.reason) && originOf(error) === 'reworded' ? error.copy({ details: undefined }) : error;
 }
 
 /** Returns the error with that origin. It is copied if necessary, because calls may share an error. */

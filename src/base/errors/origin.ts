@@ -5,12 +5,11 @@
  * handler passes an error on.
  *
  * - `handler`: application code wrote them for its callers
- * - `reworded`: application code wrote the message, but the details are still those of an internal error
  * - `schema`: they describe a message of the call itself, so they are meant only for its direct caller
  * - `cluster`: Flotilla wrote them, and they may name nodes or quote the messages of nested calls
  * - `exception`: `RpcError.from` took them from another error, so they may contain anything
  */
-export type ErrorOrigin = 'handler' | 'reworded' | 'schema' | 'cluster' | 'exception';
+export type ErrorOrigin = 'handler' | 'schema' | 'cluster' | 'exception';
 
 /** `undefined` if the reason is all that is known. */
 export function originOf(error: Error): ErrorOrigin | undefined {
@@ -26,17 +25,7 @@ export function isInternalOrigin(origin: ErrorOrigin | undefined): boolean {
   return origin === 'cluster' || origin === 'exception';
 }
 
-/** If an input schema has caused the error: a digest of the rejected input, and of the original message and details. */
-export function rejectedInputOf(error: Error): string | undefined {
-  return Reflect.get(error, REJECTED_INPUT);
-}
-
-/** Records that digest in a newly created error. Its copies keep it. */
-export function setRejectedInput<Created extends Error>(error: Created, digest: unknown): Created {
-  return typeof digest === 'string' ? Object.defineProperty(error, REJECTED_INPUT, { value: digest }) : error;
-}
-
-/** The method whose server has sent the error. A log names it, because a schema's message does not. */
+/** The method whose call or job has failed with the error; `undefined` if this node has created it. */
 export function calledMethodOf(error: Error): string | undefined {
   return Reflect.get(error, CALLED_METHOD);
 }
@@ -48,4 +37,3 @@ export function setCalledMethod<Created extends Error>(error: Created, method: s
 
 const CALLED_METHOD = Symbol.for('flotilla-rpc.calledMethod');
 const ORIGIN = Symbol.for('flotilla-rpc.origin');
-const REJECTED_INPUT = Symbol.for('flotilla-rpc.rejectedInput');

@@ -1,18 +1,16 @@
 /** Describes the error of an attempt within the limits that the leader accepts. */
 import {
   causesOf,
-  describeThrown,
   fieldOf,
-  isInternalError,
-  isSchemaMismatch,
+  isInternalOrigin,
   LIMITS,
   loggedFailureOf,
   messageOf,
   messageOrCause,
+  originOf,
   ownMessage,
   RPC_CODES,
-  RpcError,
-  withoutInternalDetails,
+  type RpcError,
 } from '../../base/index.js';
 import { isHandlerFailure, type LocalCall } from '../../rpc/index.js';
 import { clip, detailsBytes, type FailureReport, fromBytes, toBytes } from '../protocol/messages.js';
@@ -20,12 +18,11 @@ import { REJECTED_INPUT_MESSAGE } from '../protocol/status.js';
 
 /** @param call `undefined` if the server has not admitted it */
 export function failureReport(token: string, error: RpcError, call: LocalCall | undefined): FailureReport {
-  // A stored error is either shown or hidden as a whole.
-  const { code, reason, message, details, retryable, retryAfterMs = Number.NaN } = withoutInternalDetails(error);
+  const { code, reason, message, details, retryable, retryAfterMs = Number.NaN } = error;
   const hasBegun = call?.hasBegun === true;
   const thrown = call?.thrown;
-  const isException = reason === 'HANDLER_FAILED' && !(thrown instanceof RpcError);
-  const internal = isInternalError(error) ? (thrown ?? error) : undefined;
+  const internal = isInternalOrigin(originOf(error)) ? (thrown ?? error) : undefined;
+  const cause = reason === 'HANDLER_FAILED' ? thrown : internal;
   return {
     token,
     type: 'failed',
@@ -36,7 +33,7 @@ export function failureReport(token: string, error: RpcError, call: LocalCall | 
       message: clip(message, LIMITS.jobErrorCharsMax),
       maybeExecuted: error.maybeExecuted !== false,
       details: smallCopy(details),
-      cause: causeOf(isException ? thrown : internal),
+      cause: cause === undefined ? undefined : clip(messageOrCause(cause), LIMITS.jobErrorCharsMax),
     },
     retryable: retryable === true || reason === 'DEADLINE' || isHandlerFailure(error),
     retryAfterMs: retryAfterMs >= 0 ? Math.ceil(Math.min(retryAfterMs, RETRY_AFTER_MS_MAX)) : undefined,
@@ -52,12 +49,6 @@ export function unstartedReport(token: string, error: RpcError, call: LocalCall 
   const report = failureReport(token, error, call);
   const message = clip(`${report.error.message}, and its handler had not started`, LIMITS.jobErrorCharsMax);
   return { ...report, error: { ...report.error, message }, isUnstarted: true };
-}
-
-function causeOf(thrown: unknown): string | undefined {
-  if (thrown instanceof RpcError && isSchemaMismatch(thrown)) return REJECTED_INPUT_MESSAGE;
-  if (thrown === undefined) return undefined;
-  return clip(ownMessage(thrown) || describeThrown(thrown, messageWithoutInput), LIMITS.jobErrorCharsMax);
 }
 
 /** The error's class, its causes and its frames. Its own message is stored separately. */

@@ -259,7 +259,6 @@ export class ConnectionCalls implements MessageReceiver {
     const bytesMax = this.server.limits.messageBytesMax;
     const sizeBytes = messageBytes(flags, bytes, start, end);
     if (sizeBytes <= bytesMax) this.hold(call, sizeBytes);
-    call.request = call.served.requests?.copy(flags, bytes, start, end, sizeBytes);
     const { definition, isIntercepted } = call.served;
     if (definition.takesUnreadPayload === true && !isIntercepted && sizeBytes <= bytesMax)
       return new UnreadPayload(flags, bytes, start, end);

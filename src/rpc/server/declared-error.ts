@@ -40,23 +40,27 @@ export function declaredError<D extends MethodErrors, Code extends keyof D['decl
   return new RpcError(code, message, { ...options, details, reason: 'APPLICATION' });
 }
 
-/** Removes what a method's schema does not keep from an error that matches it, however the handler has created the error. */
-export function withDeclaredDetails(
-  error: RpcError,
-  method: (AnyMethod & Partial<MethodErrors>) | undefined,
-): RpcError {
+/** Whether a handler's error has details, and a code that the method declares. */
+export function declares(method: Method | undefined, { code, reason, details }: RpcError): boolean {
+  return reason === 'APPLICATION' && details !== undefined && method?.declaredErrors?.[code] !== undefined;
+}
+
+/** Leaves only what the method's schema keeps of an error's details, however the handler has created the error. */
+export function withDeclaredDetails(error: RpcError, method: Method | undefined): RpcError {
   const schema = method?.declaredErrors?.[error.code];
-  if (schema === undefined || error.reason !== 'APPLICATION' || error.details === undefined) return error;
-  let details: unknown;
+  if (schema === undefined || !declares(method, error)) return error;
+  return error.copy({ details: keptDetails(schema, error.details) });
+}
+
+function keptDetails(schema: StandardSchemaV1, given: unknown): unknown {
   try {
-    const result = check(schema, error.details);
-    if (result.issues !== undefined) return error;
-    details = keptPart(error.details, result.value);
-    if (!isStable(schema, details)) details = { omitted: UNSTABLE };
+    const result = check(schema, given);
+    if (result.issues !== undefined) return { omitted: 'the details do not match the schema in withErrors' };
+    const details = keptPart(given, result.value);
+    return isStable(schema, details) ? details : { omitted: UNSTABLE };
   } catch {
-    details = { omitted: 'the schema of a declared error must be synchronous, and must not throw' };
+    return { omitted: 'the schema of a declared error must be synchronous, and must not throw' };
   }
-  return error.copy({ details });
 }
 
 function check(schema: StandardSchemaV1, details: unknown): StandardSchemaV1.Result<unknown> {
@@ -98,5 +102,7 @@ function isConversion(given: unknown, output: unknown): boolean {
   if (typeOf(given) !== 'Date' && typeOf(output) !== 'Date') return String(given) === String(output);
   return new Date(given as Date).getTime() === new Date(output as Date).getTime();
 }
+
+type Method = AnyMethod & Partial<MethodErrors>;
 
 const UNSTABLE = 'the schema of a declared error must accept its own output, and leave it unchanged';

@@ -10,10 +10,9 @@ import {
   ownMessage,
 } from '../../base/index.js';
 import type { AnyMethod, CallContext } from '../service.js';
-import type { EncodedRequest, RequestCopier } from './input-digest.js';
 import type { ServerOptions } from './options.js';
 
-/** Logs the exceptions of a server's handlers, each under an id that the caller gets too. */
+/** Logs the errors that a server withholds from its callers, each under an id that the caller gets too. */
 export class FailureLog {
   private readonly server: Pick<ServerOptions, 'identity' | 'logger' | 'random'>;
 
@@ -62,8 +61,7 @@ const loggedCauses = new WeakMap<object, string>();
 
 export interface FailedCall extends Pick<CallContext, 'method' | 'headers'> {
   readonly peer: Pick<CallContext['peer'], 'role' | 'id'>;
-  readonly served?: { readonly definition: AnyMethod; readonly requests?: RequestCopier | undefined };
-  readonly request?: EncodedRequest | undefined;
+  readonly served?: { readonly definition: AnyMethod };
   readonly logScope?: LogScope | undefined;
   readonly jobCall?: object | undefined;
   readonly hasBegun?: boolean;

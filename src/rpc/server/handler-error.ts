@@ -1,9 +1,13 @@
 import {
   asOperationError,
   CONSENSUS_REASONS,
+  calledMethodOf,
+  isInternalError,
+  isInternalOrigin,
   isOperationError,
   isPublicReason,
   loggedFailureOf,
+  originOf,
   originOfThrown,
   REASONS,
   RpcError,
@@ -11,27 +15,14 @@ import {
   setOrigin,
   withOrigin,
 } from '../../base/index.js';
+import { isShed } from '../overload/errors.js';
 import { INTERNAL_PREFIX } from '../service.js';
-import { withDeclaredDetails } from './declared-error.js';
+import { declares, withDeclaredDetails } from './declared-error.js';
 import type { FailedCall, FailureLog } from './failure-log.js';
-import { withoutValues } from './withheld-values.js';
-
-/** Returns the error for the caller when the output or the headers of a handler cannot be sent. */
-export function outputError(
-  thrown: unknown,
-  call: FailedCall & { readonly host: { failureLog: FailureLog } },
-): RpcError {
-  const { reason, message } = RpcError.from(thrown);
-  const options = { maybeExecuted: true, cause: thrown };
-  const error = RpcError.of(reason === 'INPUT_INVALID' ? 'OUTPUT_INVALID' : reason, message, options);
-  // The server's own `OUTPUT_INVALID`, such as that for a late header, quotes nothing.
-  if (reason === 'OUTPUT_INVALID' || call.method.startsWith(INTERNAL_PREFIX)) return error;
-  return withoutValues(error, asOperationError(error.copy({ cause: undefined })), call, call.host.failureLog);
-}
 
 /**
- * Returns the error for the caller when a handler has failed. An `RpcError` is passed on, {@link withoutValues}. For any other
- * error the caller learns only that the handler failed, and the id under which the log has the details.
+ * Returns the error for the caller when a handler has failed. It has the thrown text and details only if a handler has written
+ * them, or if they describe this call. Otherwise it has a fixed sentence, and the id under which the log has the original.
  * The origin of the result tells a gateway whether to show its text.
  *
  * Once a call has begun, the result has `maybeExecuted: false` only if a layer has rejected it before the handler (see
@@ -39,35 +30,84 @@ export function outputError(
  * `demand`, and the error of an operation say nothing about what the handler did before.
  */
 export function handlerError(thrown: unknown, call: FailedCall, log: FailureLog): RpcError {
-  if (!(thrown instanceof RpcError)) return logException(thrown, call, log);
-  if (isRejection(thrown)) return (call.runs ?? 0) > 1 ? thrown.asMaybeExecuted() : thrown;
+  if (!(thrown instanceof RpcError)) return handlerFailed(thrown, call, log, publicDetails.get(thrown as object));
+  const definition = call.served?.definition;
+  if (isRejection(thrown)) {
+    return withDeclaredDetails((call.runs ?? 0) > 1 ? thrown.asMaybeExecuted() : thrown, definition);
+  }
+  const origin = originOfThrown(thrown);
   // The framework's handlers forward requests, and track their own effects.
   if (call.method.startsWith(INTERNAL_PREFIX)) {
-    const error = isOfDirector(thrown) ? thrown : withOuterReason(thrown);
-    return error.reason === 'APPLICATION' ? withOrigin(error, originOfThrown(thrown)) : error;
+    const error = withOuterReason(thrown);
+    return error.reason === 'APPLICATION' ? withOrigin(error, origin) : error;
   }
+  if (isRejectedRequest(thrown, call)) return handlerFailed(thrown, call, log, rejectedRequest(thrown));
+  if (isForeign(thrown)) return withheld(thrown, call, log);
   // No handler has run, so a schema can ask the caller for a retry. A job would be retried without a limit.
   const isOwnReason = !isOperationError(thrown) && !isPublicReason(thrown.reason);
   if (call.hasBegun === false && call.jobCall === undefined && isOwnReason && thrown.retryable) return thrown;
-  if (isOfDirector(thrown)) return withoutValues(thrown.asMaybeExecuted(), thrown, call, log);
-  const origin = originOfThrown(thrown);
-  // `RpcError.from` has wrapped the exception, in the handler or in an operation such as an upload.
-  if (origin === 'exception') {
-    const { message, failureId, failedNode } = logException(thrown, call, log);
-    return setOrigin(thrown.copy({ maybeExecuted: true, failureId, failedNode }, message), origin);
-  }
   const outer = withOuterReason(thrown);
   const isOfCall = !isOperationError(outer) && (outer.reason === 'APPLICATION' || call.hasBegun !== true);
   const error = isOfCall ? outer : outer.asMaybeExecuted();
-  const marked = isPublicReason(error.reason) ? withOrigin(error, origin) : error;
-  return withDeclaredDetails(withoutValues(marked, thrown, call, log), call.served?.definition);
+  return withDeclaredDetails(isPublicReason(error.reason) ? withOrigin(error, origin) : error, definition);
 }
 
-/** Returns the error that the caller gets instead of the exception. */
-function logException(thrown: unknown, call: FailedCall, log: FailureLog): RpcError {
-  const detail = publicDetails.get(thrown as object);
+/** Returns the error for the caller when the output or the headers of a handler cannot be sent. */
+export function outputError(
+  thrown: unknown,
+  call: FailedCall & { readonly host: { failureLog: FailureLog } },
+): RpcError {
+  const { reason, message } = RpcError.from(thrown);
+  const error = RpcError.of(reason === 'INPUT_INVALID' ? 'OUTPUT_INVALID' : reason, message, { maybeExecuted: true });
+  // The server's own `OUTPUT_INVALID`, such as that for a late header, quotes nothing.
+  if (reason === 'OUTPUT_INVALID' || call.method.startsWith(INTERNAL_PREFIX)) return error.copy({ cause: thrown });
+  return withheld(error, call, call.host.failureLog);
+}
+
+/** @param detail what the caller learns about the cause, if anything */
+function handlerFailed(thrown: unknown, call: FailedCall, log: FailureLog, detail: string | undefined): RpcError {
   const message = `the handler of ${call.method} failed${detail === undefined ? '' : `: ${detail}`}`;
   return RpcError.of('HANDLER_FAILED', message, log.write(call, thrown, detail));
+}
+
+/**
+ * Whether a request of the handler was invalid or denied. The same error would blame the caller, whose own call may be right.
+ * A method that declares the code states that such an error of another handler is meant for its callers too.
+ */
+function isRejectedRequest(thrown: RpcError, { served }: FailedCall): boolean {
+  if (thrown.reason !== 'INPUT_INVALID' && thrown.code !== 'PERMISSION_DENIED') return false;
+  return isForeign(thrown) || (calledMethodOf(thrown) !== undefined && !declares(served?.definition, thrown));
+}
+
+function rejectedRequest({ reason, code }: RpcError): string {
+  const rejection = reason === 'INPUT_INVALID' ? reason : code;
+  return `one of its requests was rejected with ${rejection}; to reject the caller instead, it must throw a new RpcError`;
+}
+
+/** Whether the text is neither a handler's, nor that of the server about this call, such as the reason of the call's signal. */
+function isForeign(thrown: RpcError): boolean {
+  return isOfDirector(thrown) || isInternalOrigin(isOperationError(thrown) ? originOfThrown(thrown) : originOf(thrown));
+}
+
+/** Replaces the text and details of an error, and logs it unless a log has its cause already. */
+function withheld(thrown: RpcError, call: FailedCall, log: FailureLog): RpcError {
+  const { code, reason, retryable, retryAfterMs } = withOuterReason(thrown);
+  const maybeExecuted = thrown.maybeExecuted || isOperationError(thrown) || thrown.reason !== 'APPLICATION';
+  const isNamed = thrown.reason !== 'APPLICATION' && thrown.reason !== 'HANDLER_FAILED';
+  const replacement = new RpcError(
+    code,
+    `the handler of ${call.method} failed${isNamed ? ` with ${thrown.reason}` : ''}`,
+    {
+      reason,
+      retryable,
+      maybeExecuted,
+      // They have only the kind of limit, which keeps callers from retrying.
+      details: isShed(thrown) ? thrown.details : undefined,
+      ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
+      ...(thrown.failureId === undefined ? log.write(call, thrown, undefined) : loggedFailureOf(thrown)),
+    },
+  );
+  return setOrigin(maybeExecuted ? asOperationError(replacement) : replacement, 'cluster');
 }
 
 /** Only directors raise these reasons, so no application handler rejects a call with one. */
@@ -81,7 +121,7 @@ function isOfDirector({ reason }: RpcError): boolean {
  */
 function withOuterReason(thrown: RpcError): RpcError {
   const { reason, code, message, details, retryable, retryAfterMs } = thrown;
-  if (!isOfNestedCall(reason)) return thrown;
+  if (isOfDirector(thrown) || !isOfNestedCall(reason)) return thrown;
   if (AMBIGUOUS_REASONS.has(reason)) return thrown.asMaybeExecuted();
   const retryAfter = retryAfterMs === undefined ? {} : { retryAfterMs };
   return new RpcError(code, message, {
@@ -107,10 +147,11 @@ const publicDetails = new WeakMap<object, string>();
 
 /**
  * Whether an exception has failed a handler, or one of its nested calls at any depth. Each handler that passes the error on
- * replaces its reason, so only the code and the message are left.
+ * replaces its reason, so only the code and the id of the log entry are left.
  */
-export function isHandlerFailure({ reason, code, message }: RpcError): boolean {
-  return reason === 'HANDLER_FAILED' || (code === 'INTERNAL' && /^the handler of \S+ failed/.test(message));
+export function isHandlerFailure(error: RpcError): boolean {
+  const isPassedOn = error.code === 'INTERNAL' && error.failureId !== undefined && isInternalError(error);
+  return error.reason === 'HANDLER_FAILED' || isPassedOn;
 }
 
 /**

@@ -3,7 +3,7 @@ import type { CallPeer } from '../access-policy.js';
 import { bufferLimitProblem } from '../buffer-limit.js';
 import type { MethodRef } from '../caller.js';
 import { earlierNamesOf } from '../earlier-names.js';
-import { chainServer, hasStreamInput, hasStreamResult, type ServerInterceptor } from '../interceptor.js';
+import { chainServer, hasStreamResult, type ServerInterceptor } from '../interceptor.js';
 import { HandlerTimer, MethodCalls, type MethodLatency } from '../latency.js';
 import type { CompressionPolicy } from '../messages/payload.js';
 import { expiredError } from '../overload/errors.js';
@@ -23,7 +23,6 @@ import { Batcher, type BatchHost } from './batcher.js';
 import { callOf, contextOf, outputOf, throwIfRevoked } from './call-context.js';
 import { isRejection } from './handler-error.js';
 import { holdingOutput } from './handler-output.js';
-import { RequestCopier } from './input-digest.js';
 import type { MethodBacklog } from './method-backlog.js';
 import { MethodFaults, type MethodOutcomes } from './method-faults.js';
 import { MethodCapacity, type MethodSlots, SlotPool } from './method-slots.js';
@@ -61,8 +60,6 @@ export interface ServedMethod {
   /** @internal */
   readonly faults: MethodFaults;
   readonly timer: HandlerTimer;
-  /** Set for an application method whose input is one message. @internal */
-  readonly requests: RequestCopier | undefined;
   /** Shared by all names of the method. @internal */
   readonly handlers: { running: number };
   /** Counts its running handlers for the watchdog thread. */
@@ -120,7 +117,6 @@ export class MethodTable {
           calls: new MethodCalls(fullName),
           faults: new MethodFaults(),
           timer: new HandlerTimer(),
-          requests: copierOf(definition, isInternal),
           handlers: { running: 0 },
           running: runningOf?.(fullName),
           compression: policy,
@@ -283,8 +279,4 @@ function missing(name: string): UntypedHandler {
   return (_input: unknown, _context: CallContext) => {
     throw RpcError.of('METHOD_UNKNOWN', `method ${name} has no handler`);
   };
-}
-
-function copierOf({ kind }: AnyMethod, isInternal: boolean): RequestCopier | undefined {
-  return isInternal || hasStreamInput(kind) ? undefined : new RequestCopier();
 }

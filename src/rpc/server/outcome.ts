@@ -1,8 +1,8 @@
-import { isOperationError, type RpcError, type RpcReason, SERVER_FAULTS } from '../../base/index.js';
-import type { MethodErrors } from '../declared-errors.js';
+import { type RpcError, type RpcReason, SERVER_FAULTS } from '../../base/index.js';
 import { isShed } from '../overload/errors.js';
 import type { AnyMethod } from '../service.js';
 import { isRedirect } from '../sharding.js';
+import { declares } from './declared-error.js';
 import type { ServerCall } from './server-call.js';
 
 /** A call is `shed` before its handler, and `stopped` from outside, as by its deadline. */
@@ -48,7 +48,7 @@ function recordError(call: ServerCall, ending: Ending, error: RpcError, duration
   if (isRedirect(error) || resumesElsewhere) return;
   if (ending !== 'stopped') server.countFailure(trafficClass);
   else if (!wasShed) server.counters.callsCancelled++;
-  if (!isJob) auditDenial(call, error);
+  if (!isJob) connectionCalls.reportForbidden(call.method, error);
   // A stream has not failed if its reader leaves, or if a drain or a newer connection ends it.
   const hasReaderLeft = ending === 'stopped' && !wasShed && error.reason !== 'DEADLINE' && error.reason !== 'FORBIDDEN';
   if (isStream && (hasReaderLeft || error.reason === 'DRAINING')) return;
@@ -88,14 +88,9 @@ function hadTooLittleTime({ served, trafficClass, hasBegun, startedMs, waitedMs,
  * Flotilla's own limits are faults, but a handler's `RESOURCE_EXHAUSTED` usually concerns its caller, as a rate limit does. An
  * error that the method declares is one of its results, whatever its code.
  */
-function isFault({ code, reason, details }: RpcError, { declaredErrors }: AnyMethod & Partial<MethodErrors>): boolean {
-  if (reason !== 'APPLICATION') return SERVER_FAULTS.has(code) || code === 'RESOURCE_EXHAUSTED';
-  return SERVER_FAULTS.has(code) && (details === undefined || declaredErrors?.[code] === undefined);
-}
-
-/** A denial that an application's handler passes on is that of its worker, and the node that has denied it reports it. */
-function auditDenial({ connectionCalls, served, method }: ServerCall, error: RpcError): void {
-  if (served.isInternal || !isOperationError(error)) connectionCalls.reportForbidden(method, error);
+function isFault(error: RpcError, method: AnyMethod): boolean {
+  const isLimit = error.code === 'RESOURCE_EXHAUSTED' && error.reason !== 'APPLICATION';
+  return isLimit || (SERVER_FAULTS.has(error.code) && !declares(method, error));
 }
 
 const REASONS_OF_MOVES: readonly RpcReason[] = ['DRAINING', 'ACTOR_LOST', 'PARTITION_LOST'];

@@ -8,7 +8,6 @@ import { unreadyError } from '../unready.js';
 import { AbandonedHandlers } from './abandoned-handlers.js';
 import { RootContext } from './async-context.js';
 import { Backlog } from './backlog.js';
-import { callOf } from './call-context.js';
 import { CallSlots } from './call-slots.js';
 import { CallStopper } from './call-stopper.js';
 import { ServerConnection } from './connection.js';
@@ -19,7 +18,7 @@ import { asRejection } from './handler-error.js';
 import { MethodTable } from './method-table.js';
 import { misspeltOptions } from './misspelt-options.js';
 import type { ServerCounters, ServerLimits, ServerOptions } from './options.js';
-import { ServerCall } from './server-call.js';
+import type { ServerCall } from './server-call.js';
 import { SlotGrants } from './slot-grants.js';
 import { unfinishedCalls } from './unfinished-calls.js';
 
@@ -131,12 +130,7 @@ export class CompleteRpcServer {
       (peer, permission) => this.methods.allows(peer, permission),
     );
     const services = options.identity.role === 'worker' ? [...options.services, this.grants.service] : options.services;
-    const { clientFor = noClient } = options;
-    this.clientFor = (context) => {
-      const call = callOf(context);
-      if (call instanceof ServerCall) call.served.requests?.onNestedCall();
-      return clientFor(context);
-    };
+    this.clientFor = options.clientFor ?? noClient;
     this.backlog = new Backlog(options.clock, () => this.wakeIfIdle());
     const host = {
       clock: this.clock,

@@ -1,11 +1,10 @@
 /** Runs the schemas of a method. They are application code, so whatever they throw must pass `handlerError`. */
-import { isPromise, operationError, RpcError, schemaMismatch, setOrigin, setRejectedInput } from '../../base/index.js';
+import { isPromise, operationError, RpcError, schemaMismatch, setOrigin } from '../../base/index.js';
 import { describeIssue, loggedIssue, plainIssue } from '../schema-issues.js';
 import type { AnyMethod } from '../service.js';
 import { abortEarly, ISSUES_MAX } from './early-abort.js';
 import type { FailedCall, FailureLog } from './failure-log.js';
 import { handlerError } from './handler-error.js';
-import { rejectionDigest } from './input-digest.js';
 import { runSchema } from './run-schema.js';
 import { boundCopies } from './schema-copies.js';
 
@@ -24,7 +23,7 @@ export function checkInput(
 ): unknown {
   if (schema === undefined) return message;
   const result = validateBounded(schema, message, number !== undefined);
-  return isPromise(result) ? awaitInput(call, log, result, message) : unwrapInput(result, message, number);
+  return isPromise(result) ? awaitInput(call, log, result) : unwrapInput(result, number);
 }
 
 /** @throws RpcError `OUTPUT_INVALID`, whose text `handlerError` withholds */
@@ -65,9 +64,9 @@ function isOfZod(schema: Schema): boolean {
   return isInstance && schema['~standard'].vendor === 'zod' && 'safeParseAsync' in schema;
 }
 
-function awaitInput(call: Call, log: FailureLog, result: Promise<SchemaResult>, message: unknown): Promise<unknown> {
+function awaitInput(call: Call, log: FailureLog, result: Promise<SchemaResult>): Promise<unknown> {
   return result.then(
-    (settled) => unwrapInput(settled, message),
+    (settled) => unwrapInput(settled),
     (thrown: unknown) => {
       // Nothing else logs an exception after the end of its call. Unlike a handler's, this one is no reaction to the signal.
       if (call.done === true) handlerError(thrown, call, log);
@@ -76,14 +75,11 @@ function awaitInput(call: Call, log: FailureLog, result: Promise<SchemaResult>, 
   );
 }
 
-function unwrapInput(result: SchemaResult, message: unknown, number?: number): unknown {
+function unwrapInput(result: SchemaResult, number?: number): unknown {
   if (result.issues === undefined) return result.value;
-  // The schema of an actor's method checks only a part of the message.
-  const rejected = 'checkedPart' in result ? result.checkedPart : message;
   const issues = result.issues.slice(0, ISSUES_MAX).map(plainIssue);
   const text = `${schemaMismatch('input')}: ${describeIssue(issues[0])}${number === undefined ? '' : ` (in message ${number})`}`;
-  const error = setOrigin(RpcError.of('INPUT_INVALID', text, { details: { issues } }), 'schema');
-  throw setRejectedInput(error, rejectionDigest(rejected, error));
+  throw setOrigin(RpcError.of('INPUT_INVALID', text, { details: { issues } }), 'schema');
 }
 
 function unwrapOutput(result: SchemaResult): unknown {

@@ -12,7 +12,6 @@ import { LogScope } from './failure-log.js';
 import { asRejection } from './handler-error.js';
 import type { HandlerOutput } from './handler-output.js';
 import type { Heartbeats } from './heartbeats.js';
-import type { EncodedRequest } from './input-digest.js';
 import type { JobCall } from './job-call.js';
 import type { MethodCapacity } from './method-slots.js';
 import type { ServedMethod } from './method-table.js';
@@ -37,8 +36,6 @@ export class ServerCall implements CallState {
   /** For a job, its submitter. */
   peer: CallPeer;
   jobCall: JobCall | undefined = undefined;
-  /** See `RequestCopier`. @internal */
-  request: EncodedRequest | undefined = undefined;
   /** Set for a call with a `queueTimeoutMs`. @internal */
   queueTimer: QueueTimer | undefined = undefined;
   /** Set for a call whose handler returns a stream. @internal */

@@ -1,7 +1,6 @@
 /**
  * The body of an ERROR frame: `| load u16 | code u8 | map |` with the gRPC number of the code (1-16) and a MessagePack
- * map `{ reason?, message?, details?, retryable?, maybeExecuted?, retryAfterMs?, headers?, origin?, rejectedInput?, failureId?,
- * failedNode? }`.
+ * map `{ reason?, message?, details?, retryable?, maybeExecuted?, retryAfterMs?, headers?, origin?, failureId?, failedNode? }`.
  * The receiver trusts none of it: an unknown code becomes UNKNOWN, and an unknown reason APPLICATION.
  */
 import {
@@ -15,7 +14,6 @@ import {
   RpcError,
   type RpcReason,
   setOrigin,
-  setRejectedInput,
 } from '../../base/index.js';
 import { isStringMap } from './frame.js';
 import { decodeMessage } from './message.js';
@@ -47,7 +45,6 @@ export function readErrorBody(
         : {}),
       ...loggedFailureOf(fields),
     });
-    setRejectedInput(error, fields.rejectedInput);
     return asOperationError(setOrigin(error, wireOrigin(origin)));
   } catch {
     return new RpcError(code, 'the peer’s error message cannot be decoded', { reason: 'PEER_VIOLATION' });
@@ -56,7 +53,5 @@ export function readErrorBody(
 
 /** Only the node of an exception logs it, so for other nodes it is an error of the cluster, like one of an unknown origin. */
 export function wireOrigin(origin: unknown): ErrorOrigin | undefined {
-  return origin === undefined || origin === 'handler' || origin === 'reworded' || origin === 'schema'
-    ? origin
-    : 'cluster';
+  return origin === undefined || origin === 'handler' || origin === 'schema' ? origin : 'cluster';
 }

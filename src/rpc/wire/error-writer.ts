@@ -1,12 +1,4 @@
-import {
-  LIMITS,
-  loggedFailureOf,
-  originOf,
-  RPC_CODES,
-  RpcError,
-  rejectedInputOf,
-  type SendBuffer,
-} from '../../base/index.js';
+import { LIMITS, loggedFailureOf, originOf, RPC_CODES, RpcError, type SendBuffer } from '../../base/index.js';
 import { type Headers, wireOrigin } from './error-body.js';
 import { isStringMap } from './frame.js';
 import { DIALECT, type Dialect } from './marks.js';
@@ -37,8 +29,6 @@ function encodeError(error: RpcError, dialect: Dialect, headers: Headers | undef
   const { message, details } = error;
   // A handler's rejection has an origin already, so this one is the server's own.
   const origin = wireOrigin(originOf(error)) ?? (error.reason === 'INPUT_INVALID' ? 'schema' : undefined);
-  // Anyone but the sender of an input could test guesses against its digest.
-  const rejectedInput = origin === 'schema' ? rejectedInputOf(error) : undefined;
   const fields = {
     reason: error.reason,
     message:
@@ -48,7 +38,6 @@ function encodeError(error: RpcError, dialect: Dialect, headers: Headers | undef
     ...(error.retryAfterMs === undefined ? {} : { retryAfterMs: error.retryAfterMs }),
     ...(headers !== undefined && canSend(headers) ? { headers } : {}),
     ...(origin === undefined ? {} : { origin }),
-    ...(rejectedInput === undefined ? {} : { rejectedInput }),
     ...loggedFailureOf(error),
   };
   if (details === undefined) return encodeMessage(fields, 'error', dialect);

@@ -22,10 +22,8 @@ import {
   ownMessage,
   type Path,
   RpcError,
-  rejectedInputOf,
   setCalledMethod,
   setOrigin,
-  setRejectedInput,
 } from '../../base/index.js';
 import { decodeMessage, encodeMessage, joinedMessage } from '../../rpc/index.js';
 
@@ -144,7 +142,6 @@ export interface PackedError {
   readonly isOfOperation: boolean;
   readonly origin: ErrorOrigin | undefined;
   readonly calledMethod: string | undefined;
-  readonly rejectedInput: string | undefined;
 }
 
 /** @param pending the causes that are still to be packed, which ends cycles and limits the size */
@@ -174,7 +171,6 @@ export function packError(error: Error, pending = new Set(causesOf(error))): Pac
     causes,
     isOfOperation: isOperationError(error),
     origin: originOf(error),
-    rejectedInput: rejectedInputOf(error),
     calledMethod: calledMethodOf(error),
   };
 }
@@ -198,7 +194,6 @@ export function unpackError({
   causes,
   isOfOperation,
   origin,
-  rejectedInput,
   calledMethod,
 }: PackedError): Error {
   const error = Reflect.construct(Error, [message], ERROR_CLASSES[type] ?? Error);
@@ -208,7 +203,6 @@ export function unpackError({
   }
   for (const [key, bytes] of fields) Reflect.set(error, key, fromWire(bytes));
   setOrigin(error, origin);
-  setRejectedInput(error, rejectedInput);
   setCalledMethod(error, calledMethod);
   return isOfOperation ? asOperationError(error) : error;
 }

@@ -28,6 +28,7 @@ export const Inner = defineService('inner', {
   brokenSchema: serverStream({ input: v.custom(crash) }),
   upload: clientStream<unknown, void>(),
   both: bidiStream<unknown, unknown>(),
+  deny: unary<void, never>(),
 });
 const Unserved = defineService(SECRET, { run: unary<number, unknown>() });
 const Careless = defineActor('careless', { saveTwice: unary<number, unknown>(), add: unary({ input: v.number() }) });
@@ -42,6 +43,7 @@ export const INNER_SERVICES = [
     brokenSchema: () => [],
     upload: readAll,
     both: (inputs) => inputs,
+    deny: () => raise(new RpcError('PERMISSION_DENIED', `workers may not read ${SECRET}`)),
   }),
   implementActor(Careless, {
     state: () => 0,
@@ -49,19 +51,21 @@ export const INNER_SERVICES = [
   }),
 ];
 
+const FILTERED = { filter: `tenant=${SECRET}` };
+
 type Failure = (client: CallContext['client']) => unknown;
 
 /** Each fails with an error that quotes the secret, and has this code and reason at the caller. */
 export const ACCIDENTS: Record<string, readonly [outcome: string, fail: Failure]> = {
   'a call without a worker': ['unavailable APPLICATION', (client) => client.service(Unserved).run(1)],
-  'an invalid input': ['invalid_argument INPUT_INVALID', (client) => client.service(Inner).unary(INVALID)],
+  'an invalid input': ['internal HANDLER_FAILED', (client) => client.service(Inner).unary(INVALID)],
   'an invalid output': ['internal OUTPUT_INVALID', (client) => client.service(Inner).unary(1)],
   'an unsendable header': [
-    'invalid_argument INPUT_INVALID',
+    'internal HANDLER_FAILED',
     (client) => client.service(Inner).unary(1, { headers: { [SECRET]: 1 as never } }),
   ],
   'an invalid filter': [
-    'invalid_argument INPUT_INVALID',
+    'internal HANDLER_FAILED',
     (client) =>
       client
         .service(Inner)
@@ -74,9 +78,9 @@ export const ACCIDENTS: Record<string, readonly [outcome: string, fail: Failure]
     (client) => readAll(client.service(Inner).both(failingWith(RpcError.from(new Error(SECRET))))),
   ],
   'a key of the store': ['internal HANDLER_FAILED', (client) => client.metadata.get(SECRET)],
-  'a queued call': ['invalid_argument INPUT_INVALID', (client) => client.service(Inner).queued(INVALID)],
-  'a batched call': ['invalid_argument INPUT_INVALID', (client) => client.service(Inner).batched(INVALID)],
-  'a server stream': ['invalid_argument INPUT_INVALID', (client) => readAll(client.service(Inner).stream(INVALID))],
+  'a queued call': ['internal HANDLER_FAILED', (client) => client.service(Inner).queued(INVALID)],
+  'a batched call': ['internal HANDLER_FAILED', (client) => client.service(Inner).batched(INVALID)],
+  'a server stream': ['internal HANDLER_FAILED', (client) => readAll(client.service(Inner).stream(INVALID))],
   'a schema that throws': ['internal APPLICATION', (client) => readAll(client.service(Inner).brokenSchema(1))],
   'an upload of a missing file': [
     'unknown APPLICATION',
@@ -85,7 +89,7 @@ export const ACCIDENTS: Record<string, readonly [outcome: string, fail: Failure]
   'an upload whose generator throws': ['unknown APPLICATION', (client) => client.service(Inner).upload(crashing())],
   'a bidirectional stream': ['unknown APPLICATION', (client) => readAll(client.service(Inner).both(crashing()))],
   'a broadcast': [
-    'invalid_argument INPUT_INVALID',
+    'internal HANDLER_FAILED',
     async (client) => {
       for (const result of await client.callAllWorkers('inner.unary', SECRET)) if (!result.ok) throw result.error;
     },
@@ -105,11 +109,11 @@ export const ACCIDENTS: Record<string, readonly [outcome: string, fail: Failure]
     (client) => client.service(Careless).saveTwice({ key: SECRET, input: 1 }),
   ],
   'a job with an invalid input': [
-    'invalid_argument INPUT_INVALID',
+    'internal HANDLER_FAILED',
     async (client) => (await jobs(client).service(Inner).unary(INVALID)).result(),
   ],
   'an unknown option': [
-    'invalid_argument INPUT_INVALID',
+    'internal HANDLER_FAILED',
     (client) =>
       jobs(client)
         .service(Inner)
@@ -122,6 +126,27 @@ export const ACCIDENTS: Record<string, readonly [outcome: string, fail: Failure]
         .service(Unserved)
         .run(1)
         .catch((error: RpcError) => raise(error.copy({}, `sorry: ${error.message}`))),
+  ],
+  'a copy with a new message': [
+    'internal HANDLER_FAILED',
+    (client) =>
+      client
+        .service(Inner)
+        .unary(INVALID)
+        .catch((error: RpcError) => raise(error.copy({}, `not ${SECRET}`))),
+  ],
+  "another handler's denial": ['internal HANDLER_FAILED', (client) => client.service(Inner).deny()],
+  "a job's denial": ['internal HANDLER_FAILED', async (client) => (await jobs(client).service(Inner).deny()).result()],
+  'a filter of a call': ['unavailable APPLICATION', (client) => client.service(Inner).unary(1, FILTERED)],
+  'a filter of a queued call': [
+    'deadline_exceeded DEADLINE',
+    (client) => client.service(Inner).queued(1, { ...FILTERED, timeoutMs: 20 }),
+  ],
+  'a filter of a stream': ['unavailable APPLICATION', (client) => readAll(client.service(Inner).stream(1, FILTERED))],
+  'a filter of an upload': ['unavailable APPLICATION', (client) => client.service(Inner).upload([], FILTERED)],
+  'a filter of a bidirectional stream': [
+    'unavailable APPLICATION',
+    (client) => readAll(client.service(Inner).both([], FILTERED)),
   ],
   'a job': [
     'unavailable APPLICATION',
@@ -138,24 +163,17 @@ export const DELIBERATE: Record<string, Failure> = {
   'a rejection of the input': () => raise(RpcError.of('INPUT_INVALID', SHOWN.message, SHOWN)),
   'a rejection of the user': () => raise(RpcError.of('UNAUTHENTICATED', SHOWN.message, SHOWN)),
   "a source's rejection": (client) => client.service(Inner).upload(failingWith(SHARED)),
-  "a child job's rejection": async (client) =>
-    (await jobs(client).service(Failing).run('a rejection of the input')).result(),
-  'a copy with a new text': (client) =>
+  "a child job's error": async (client) => (await jobs(client).service(Failing).run('an error')).result(),
+  'a new error with a cause': (client) =>
     client
       .service(Unserved)
       .run(1)
-      .catch((error: RpcError) => raise(error.copy({ details: SHOWN.details, retryable: false }, SHOWN.message))),
+      .catch((error: RpcError) => raise(new RpcError(error.code, SHOWN.message, { ...SHOWN, cause: error }))),
   'an abort reason of its own': (client) =>
     client.service(Inner).queued(1, { signal: AbortSignal.abort(new RpcError('ABORTED', SHOWN.message, SHOWN)) }),
 };
 
 export function run(name: string, { client }: Pick<CallContext, 'client'>): unknown {
-  if (name === 'reworded') {
-    return client
-      .service(Inner)
-      .unary(INVALID)
-      .catch((error: RpcError) => raise(error.copy({}, SHOWN.message)));
-  }
   return (ACCIDENTS[name]?.[1] ?? DELIBERATE[name])?.(client);
 }
 
@@ -167,55 +185,25 @@ export interface Form {
 
 type FormUse = (form: Form, client: CallContext['client']) => unknown;
 
-/** The nested input is what the HTTP client has sent. */
+/** The nested input is what the HTTP client has sent, but only the handler knows that. */
 export const PASSED_ON: Record<string, FormUse> = {
   'a call': (form, client) => client.service(Inner).unary(form as never),
-  'a call, with its keys in another order': ({ use, email }, client) =>
-    client.service(Inner).unary({ email, use } as never),
   'a call, which gets one field': ({ email }, client) => client.service(Inner).unary(email as never),
   'an asynchronous schema': (form, client) => client.service(Inner).slow(form as never),
   'a queued call': (form, client) => client.service(Inner).queued(form as never),
   'a batched call': (form, client) => client.service(Inner).batched(form as never),
   'a server stream': (form, client) => readAll(client.service(Inner).stream(form as never)),
-  'a call with more fields, whose error the handler creates again': (form, client) =>
-    client
-      .service(Inner)
-      .unary({ ...form, user: 'ann' } as never)
-      .catch(({ message, details }: RpcError) => raise(RpcError.of('INPUT_INVALID', message, { details }))),
   'an actor': (form, client) => Careless.at(client, SECRET).add(form as never),
 };
 
-/** The handler adds the secret to the nested input, or to the error. */
-export const EXTENDED: Record<string, FormUse> = {
-  'a copy of the form': (form, client) => client.service(Inner).unary({ ...form, SECRET } as never),
-  'the form itself': (form, client) => client.service(Inner).unary(Object.assign(form, { SECRET }) as never),
-  'the message': (form, client) =>
-    client
-      .service(Inner)
-      .unary(form as never)
-      .catch((error: RpcError) => raise(error.copy({}, `${error.message} ${SECRET}`))),
-  'the message, in place': (form, client) =>
-    client
-      .service(Inner)
-      .unary(form as never)
-      .catch((error: RpcError) => raise(Object.assign(error, { message: `${error.message} ${SECRET}` }))),
-  'the details, in place': (form, client) =>
-    client
-      .service(Inner)
-      .unary(form as never)
-      .catch((error: RpcError) => {
-        Object.assign(error.details as object, { SECRET });
-        throw error;
-      }),
-  'the details': (form, client) =>
-    client
-      .service(Inner)
-      .unary(form as never)
-      .catch((error: RpcError) => raise(error.copy({ details: SECRET }))),
-};
+const rethrown: FormUse = (form, client) =>
+  client
+    .service(Inner)
+    .unary(form as never)
+    .catch(({ message, details }: RpcError) => raise(RpcError.of('INPUT_INVALID', message, { details })));
 
 export function submit(form: Form, { client }: Pick<CallContext, 'client'>): unknown {
-  return (PASSED_ON[form.use] ?? EXTENDED[form.use])?.(form, client);
+  return (PASSED_ON[form.use] ?? rethrown)(form, client);
 }
 
 const INVALID = SECRET as never;

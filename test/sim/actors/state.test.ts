@@ -74,7 +74,8 @@ describe('the state of an actor', () => {
         note.text = 'filled in';
         await wallet.save(savesOriginal ? next : { ...wallet.state });
       };
-    expect((await fail(fillIn(false))).message).to.include('change it through actor.state');
+    await fail(fillIn(false));
+    expect(cluster.errors.pop()).to.include('change it through actor.state');
     await call(fillIn(true));
     expect(await reloaded()).to.deep.include({ notes: [{ text: 'filled in' }] });
   });
@@ -92,7 +93,8 @@ describe('the state of an actor', () => {
       order.status = 'shipped';
       await wallet.save(wallet.state);
     });
-    expect(error.message).to.include('change it through actor.state');
+    expect(error.code).to.equal('FAILED_PRECONDITION');
+    expect(cluster.errors.pop()).to.include('change it through actor.state');
     expect(await reloaded()).to.deep.equal({ cents: 0, notes: [{ status: 'paid' }] });
   });
 
@@ -104,7 +106,7 @@ describe('the state of an actor', () => {
       await wallet.save({ ...wallet.state, notes: ['paid'] });
     });
     expect(error.code).to.equal('FAILED_PRECONDITION');
-    expect(error.message).to.include('change it through actor.state');
+    expect(cluster.errors.pop()).to.include('change it through actor.state');
     expect(await reloaded()).to.deep.equal({ cents: 1, notes: [] });
   });
 
@@ -116,7 +118,7 @@ describe('the state of an actor', () => {
       await wallet.save(next);
     });
     expect(error.code).to.equal('FAILED_PRECONDITION');
-    expect(error.message).to.include('save actor.state');
+    expect(cluster.errors.pop()).to.include('save actor.state');
     expect(await reloaded()).to.deep.equal({ cents: 1, notes: [] });
   });
 
@@ -379,8 +381,8 @@ describe('the initial state of an actor', () => {
     const cluster = await new ScriptedCluster<unknown>('initial').start(1, { state: () => ({ db: { query() {} } }) });
     const error = await cluster.failure(cluster.call('a', () => undefined));
     expect(error).to.include({ code: 'FAILED_PRECONDITION', maybeExecuted: false });
-    expect(error.message).to.include('option state').and.not.include('db.query');
-    expect(cluster.errors.pop()).to.include('state.db.query is a function');
+    expect(error.message).to.include('see the log').and.not.include('db.query');
+    expect(cluster.errors.pop()).to.include('option state').and.include('state.db.query is a function');
   });
 });
 

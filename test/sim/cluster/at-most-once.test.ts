@@ -130,7 +130,8 @@ describe('a method that is not idempotent', () => {
   };
 
   for (const [kind, call] of Object.entries({ ...CALLS, ...OTHER_CALLS })) {
-    it(`runs once if the error of an operation passes through ${kind}`, () => outcomes.expectOneRun(calling(call)));
+    it(`runs once if the error of an operation passes through ${kind}`, () =>
+      outcomes.expectOneRun(calling(call), undefined, kind === 'two handlers'));
   }
 
   for (const [kind, call] of Object.entries(CALLS)) {
@@ -176,7 +177,7 @@ describe('a method that is not idempotent', () => {
       ({ client }) => readAll(client.service(Stock).busyStream(null, { headers: { breaker: 'rejects' } })),
     ],
     'the result of a rejected job': [
-      'INPUT_INVALID',
+      'HANDLER_FAILED',
       async ({ client }) => await (await jobs(client).service(Stock).checked(-1)).result(),
     ],
   };

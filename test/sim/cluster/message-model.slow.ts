@@ -199,10 +199,11 @@ describe('the message model, over calls', () => {
       const error = await world.run(failureOf(mirror.make(null)));
       expect(error).to.include({ reason: 'MESSAGE_TOO_LARGE', maybeExecuted: true });
       const excess = `the output has values that count as ${(10 * count + 5).toLocaleString('en')}, but the limit is 500,000`;
-      expect(error.message).to.equal(excess);
+      expect(error.message).to.equal('the handler of mirror.make failed with MESSAGE_TOO_LARGE');
       expect(world.errors.pop())
         .to.have.nested.property('err.message')
-        .that.includes(`output.counts has ${shown} keys`)
+        .that.includes(excess)
+        .and.includes(`output.counts has ${shown} keys`)
         .and.includes('as a Map or as two arrays');
     }
     output = new Map(entries);

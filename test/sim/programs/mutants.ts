@@ -6,6 +6,7 @@ import { HttpExchange } from '../../../src/http/exchange.js';
 import { hasStreamInput, MessageSource, Upload } from '../../../src/rpc/index.js';
 import { MessageQueue } from '../../../src/rpc/messages/queue.js';
 import { ConnectionCalls } from '../../../src/rpc/server/connection-calls.js';
+import { FailureLog } from '../../../src/rpc/server/failure-log.js';
 import { ClientHandshake } from '../../../src/transport/memory/handshake.js';
 import { PeerRules } from '../../../src/worker/peer-rules.js';
 import { Worker } from '../../../src/worker/worker.js';
@@ -141,10 +142,24 @@ export const MUTANTS: readonly ProgramMutant[] = [
     breaks: violationOf('no gateway reply contains an internal error'),
     kinds: ['deploy'],
     install: () => {
+      // Only the worker's log gets the text, so the gateway takes it from there.
+      const causes = new Map<string | undefined, string>();
+      const { write } = FailureLog.prototype;
       const { failure } = HttpExchange.prototype;
-      return replace(HttpExchange.prototype, 'failure', function show(this: HttpExchange, thrown: RpcError) {
-        return thrown.reason === 'APPLICATION' ? thrown : failure.call(this, thrown);
-      });
+      const restorers = [
+        replace(FailureLog.prototype, 'write', function keep(this: FailureLog, ...entry: Parameters<typeof write>) {
+          const logged = write.apply(this, entry);
+          causes.set(logged.failureId, String(entry[1]));
+          return logged;
+        }),
+        replace(HttpExchange.prototype, 'failure', function show(this: HttpExchange, thrown: RpcError) {
+          const cause = thrown.reason === 'APPLICATION' ? causes.get(thrown.failureId) : undefined;
+          return cause === undefined ? failure.call(this, thrown) : thrown.copy({}, cause);
+        }),
+      ];
+      return () => {
+        for (const restore of restorers) restore();
+      };
     },
   },
 ];

@@ -157,7 +157,7 @@ const TESTS: Readonly<Record<string, readonly Citation[]>> = {
     ['test/integration/tenants/two-tenants.slow.ts', 'two tenants with the same ids'],
     ['test/sim/jobs/personal.test.ts', 'a job whose handler reads a header'],
     ['test/sim/actors/own-keys.test.ts', 'cannot be named by a client with the default rule'],
-    ['test/unit/rpc/server/withheld-values.test.ts', 'is logged once instead of sent'],
+    ['test/unit/rpc/server/withheld-text.test.ts', 'is logged once instead of sent'],
   ],
   "One tenant cannot get another's calls shed": [
     ['test/sim/overload/invariants.slow.ts', 'a light tenant alongside heavy ones'],

@@ -14,6 +14,7 @@ import {
   unary,
   withErrors,
 } from '../../../src/index.js';
+import { asRejection } from '../../../src/rpc/server/handler-error.js';
 import { errorOfHandler } from '../../support/handler-error.js';
 
 const ERRORS = { NOT_FOUND: v.object({ item: v.string() }), OUT_OF_RANGE: v.object({ stock: v.number() }) };
@@ -166,6 +167,17 @@ describe('declared errors', () => {
       }
     });
   }
+
+  it('send no field if the details do not match the schema', () => {
+    const definition = withErrors(unary(), { ABORTED: User });
+    const thrown = () => new RpcError('ABORTED', 'no', { details: { ...row, name: null } });
+    for (const error of [thrown(), asRejection(thrown())]) {
+      const sent = errorOfHandler(error, 'shop.buy', { served: { definition } });
+      expect(sent).to.include({ code: 'ABORTED', message: 'no' });
+      expect(sent.details).to.deep.equal({ omitted: 'the details do not match the schema in withErrors' });
+      expect(isDeclaredError(definition, sent)).to.equal(false);
+    }
+  });
 
   it('send no field if the schema cannot tell which it keeps', () => {
     const asynchronous = withErrors(unary(), { ABORTED: v.objectAsync({ name: v.string() }) });

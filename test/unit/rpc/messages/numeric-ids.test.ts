@@ -77,14 +77,15 @@ describe('a Set or Map with many numeric keys', () => {
       deepStrictEqual(received(sent(message, CURRENT)), { ids });
       expect(() => sent(message, EARLIER))
         .to.throw(RpcError, `the input has ${excess} (input.ids`)
-        .that.satisfies((error: RpcError) => publicError(error).message === `the input has ${excess}`);
+        .that.satisfies((error: RpcError) => publicError(error).message === error.message);
     }
   });
 
   it('gets its size and the limit from the gateway if it has too many bytes', () => {
-    expect(publicError(tooLarge(5_000, 4_096)).message).to.equal(
-      'a message of 5000 bytes is larger than the 4096 bytes allowed',
-    );
+    const error = tooLarge(5_000, 4_096);
+    expect(publicError(error).message).to.include('a message of 5000 bytes is larger than the 4096 bytes allowed');
+    // It may be about a reply, and name its keys.
+    expect(publicError(error.asMaybeExecuted()).message).not.to.include('5000');
   });
 
   it("leaves them out of a job's error, whose record an earlier director must decode", () => {

@@ -24,12 +24,12 @@ describe('the error of a handler', () => {
   });
 
   it('of an operation keeps its code and reason, but never makes the call safe to retry', () => {
-    for (const reason of ['FORBIDDEN', 'DEADLINE', 'APPLICATION'] as const) {
+    for (const reason of ['KV_INVALID', 'DEADLINE', 'APPLICATION'] as const) {
       const nested = operationError(reason, 'no', { retryable: true, maybeExecuted: false, details: 1 });
       const frozen = asOperationError(Object.freeze(nested.copy({ maybeExecuted: false })));
       for (const thrown of [nested, nested.copy(), nested.copy({ retryable: true }, 'no'), frozen]) {
         const { code } = nested;
-        expect(told(thrown), reason).to.include({ code, reason, message: 'no', details: 1, maybeExecuted: true });
+        expect(told(thrown), reason).to.include({ code, reason, maybeExecuted: true });
         expect(thrown.maybeExecuted).to.equal(false);
       }
     }
@@ -44,7 +44,7 @@ describe('the error of a handler', () => {
   });
 
   it('of an operation becomes the handler’s own rejection in a copy with maybeExecuted: false', () => {
-    const thrown = operationError('INPUT_INVALID', 'no').copy({ maybeExecuted: false });
+    const thrown = operationError('APPLICATION', 'no').copy({ maybeExecuted: false });
     expect(told(thrown)).to.equal(thrown);
   });
 
