@@ -15,6 +15,7 @@ import type { WorkerHost } from '../worker/index.js';
 import type { PartitionHandler, PartitionSettings } from './api.js';
 import { dispatcherOf } from './dispatch.js';
 import { OpenFailures } from './open-failures.js';
+import { OpenPacer } from './open-pacer.js';
 import type { Partition } from './partition.js';
 import { type MembershipHome, PartitionMembership } from './partition-membership.js';
 import type { PartitionCall } from './running-calls.js';
@@ -24,6 +25,7 @@ import { countMismatch } from './stored-count.js';
 /** One partitioned service on one worker. It admits calls to their partitions, and times the steps of a drain. */
 export class PartitionHost extends ShardAttachment<PartitionMembership, PartitionSettings> implements MembershipHome {
   readonly failures: OpenFailures;
+  readonly pacer: OpenPacer;
   readonly opens = { succeeded: 0, failed: 0 };
   private readonly countChecked = Promise.withResolvers<void>();
   /** A worker that lacks its permissions cannot read the count. It starts, and tells its callers what to grant. */
@@ -44,6 +46,7 @@ export class PartitionHost extends ShardAttachment<PartitionMembership, Partitio
   ) {
     super(worker, settings);
     this.failures = new OpenFailures(worker, () => this.membership?.wake());
+    this.pacer = new OpenPacer(worker.clock);
     for (const [name, definition] of Object.entries(methods)) {
       this.handlers[name] = dispatcherOf(definition, handlers[name] as PartitionHandler, this.admit.bind(this));
     }

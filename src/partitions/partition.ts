@@ -1,9 +1,10 @@
-import { errorFields, RpcError, waitAtMost } from '../base/index.js';
+import { errorFields, processHealth, RpcError, waitAtMost } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
 import type { OwnedShard } from '../shards/index.js';
 import type { WorkerHost } from '../worker/index.js';
 import type { OwnedPartition, PartitionSettings } from './api.js';
 import type { OpenFailures } from './open-failures.js';
+import type { OpenPacer } from './open-pacer.js';
 import { type CallsOwner, RunningCalls } from './running-calls.js';
 
 /** What the partitions of a service share on one worker, across its leases. */
@@ -11,6 +12,7 @@ export interface PartitionHome {
   readonly worker: WorkerHost;
   readonly settings: PartitionSettings;
   readonly failures: OpenFailures;
+  readonly pacer: OpenPacer;
   readonly opens: { succeeded: number; failed: number };
   /** Resolves when the worker's latest ownership of a partition has ended, by number. */
   readonly endings: Map<number, Promise<void>>;
@@ -90,7 +92,9 @@ export class Partition implements OwnedShard, CallsOwner {
   /** @param previous the end of this worker's earlier ownership, whose `close` may have to free what `open` needs */
   private async live(previous: Promise<void> | undefined): Promise<void> {
     await previous;
-    const opened = this.isHeld ? await this.open() : undefined;
+    const opened = await this.home.pacer.run(this.ownership.signal, async () =>
+      this.isHeld ? this.open() : undefined,
+    );
     if (opened !== undefined) {
       this.opened = opened;
       this.holder.wake();
@@ -110,19 +114,33 @@ export class Partition implements OwnedShard, CallsOwner {
     const opening = Promise.try(settings.open, this.view);
     try {
       await this.withinTimeout('open', opening);
-      failures.forget(this.number);
-      opens.succeeded += 1;
+      if (this.wasBlockedSince(startMs)) this.fail(new Error(BLOCKED), startMs);
+      else {
+        failures.forget(this.number);
+        opens.succeeded += 1;
+      }
       return { state: await opening };
     } catch (error) {
       // After a timeout, it may still succeed.
       opening.then((state) => this.runClose(state)).catch(() => undefined);
-      // An `open` that this worker has aborted has not failed.
-      if (this.ownership.signal.aborted) return undefined;
-      this.log(error, 'a partition could not be opened');
-      opens.failed += 1;
-      failures.record(this.number, error, worker.clock.nowMs() - startMs);
+      // An `open` that this worker has aborted has not failed, unless it may have cost the lease.
+      if (!this.ownership.signal.aborted) this.fail(error, startMs);
+      else if (this.wasBlockedSince(startMs)) this.fail(new Error(BLOCKED), startMs);
       return undefined;
     }
+  }
+
+  /** Whether the lease was lost while the event loop was blocked. Without a backoff, the next `open` would lose the next lease. */
+  private wasBlockedSince(startMs: number): boolean {
+    const { worker, settings } = this.home;
+    return !this.holder.lease.isHeld && processHealth(worker.clock).pausedSince(startMs) > settings.leaseMs / 2;
+  }
+
+  private fail(error: unknown, startMs: number): void {
+    const { worker, failures, opens } = this.home;
+    this.log(error, 'a partition could not be opened');
+    opens.failed += 1;
+    failures.record(this.number, error, worker.clock.nowMs() - startMs);
   }
 
   private async runClose(state: unknown): Promise<void> {
@@ -155,3 +173,5 @@ export class Partition implements OwnedShard, CallsOwner {
 }
 
 const MOVING = 'it is moving to another worker';
+const BLOCKED =
+  'the event loop was blocked during open, and the lease was lost; compute in shorter steps, or raise leaseMs';
