@@ -35,6 +35,8 @@ export interface ActivationHost extends CopyObserver {
   turns: number;
   /** When a backlog last yielded to the event loop. */
   yieldedAtMs: number;
+  /** Resolves when the activation whose state has arrived last may continue. */
+  lastLoad: Promise<void>;
   /** The number of sweeps for idle actors so far. */
   readonly sweeps: number;
 }
@@ -338,6 +340,9 @@ export class Activation {
   private async readState(): Promise<Snapshot> {
     const { store, token, host } = this.shard;
     const stored = await store.load(this.key, token);
+    // Many states arrive together. Their migrations and first calls must not block the renewal of the lease.
+    host.lastLoad = host.lastLoad.then(() => this.yieldIfDue());
+    await host.lastLoad;
     if (stored === undefined || stored === null) return this.initialState();
     const { version, state } = decodeState(stored);
     return new Snapshot(version === host.settings.version ? state : await this.migrate(state, version));

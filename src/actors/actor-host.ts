@@ -32,6 +32,7 @@ export class ActorHost extends ShardAttachment<ShardMembership, ActorSettings> i
   readonly internalService: Implementation;
   turns = 0;
   yieldedAtMs = 0;
+  lastLoad = Promise.resolve();
   sweeps = 0;
   readonly active = new ActiveActors();
   /** The methods that {@link onCopied} has warned about. */
