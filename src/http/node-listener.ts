@@ -28,6 +28,7 @@ export function toNodeListener(
   const serve = (request: Incoming, response: Outgoing): void => {
     const left = new AbortController();
     (response as Writable).once('close', () => response.writableEnded || left.abort());
+    (response as Writable).once('finish', () => postponeClose(request));
     // The client may have disconnected while middleware ran.
     if (request.socket.destroyed) left.abort();
     void answer(handler, request, left.signal)
@@ -52,6 +53,8 @@ export function toNodeListener(
 export const SERVER_OPTIONS: Readonly<ServerOptions> = Object.freeze({
   keepAliveTimeout: 620_000,
   headersTimeout: 60_000,
+  // nginx forwards up to 32 KiB. Node.js rejects larger headers with a reset, for which nginx takes the server out.
+  maxHeaderSize: 64 * 1024,
   // The gateway ends the requests that stall.
   requestTimeout: 0,
   keepAlive: true,
@@ -118,6 +121,14 @@ function discardBody(incoming: Incoming): void {
   const { socket } = incoming;
   incoming.removeAllListeners('readable').resume();
   if (!incoming.complete) setTimeout(() => incoming.complete || socket.destroy(), LINGER_MS).unref();
+}
+
+/** Without keep-alive, Node.js destroys the socket after the response. It must stay half-open until {@link discardBody} is done. */
+function postponeClose(incoming: Incoming): void {
+  const { socket } = incoming;
+  if (incoming.complete || !socket.writableEnded) return;
+  socket.off('finish', socket.destroy);
+  (incoming as Readable).once('end', () => socket.destroy());
 }
 
 function failure(code: 'INTERNAL' | 'INVALID_ARGUMENT', message: string): HttpResponse {
