@@ -3,9 +3,19 @@ import { getClient } from './client.js';
 import { Media } from './service.js';
 
 // ANCHOR: upload
-export async function POST({ body, signal }: Request): Promise<Response> {
+export async function POST({ body, headers, signal }: Request): Promise<Response> {
+  const size = headers.get('content-length');
+  if (size === null) return new Response(null, { status: 411 });
+  async function* wholeBody(): AsyncGenerator<Uint8Array> {
+    let bytes = 0;
+    for await (const chunk of body ?? []) {
+      bytes += chunk.length;
+      yield chunk;
+    }
+    if (bytes !== Number(size)) throw new Error(`the body has ${bytes} of its ${size} bytes`);
+  }
   const media = (await getClient()).service(Media);
-  const id = await media.upload(body ?? [], { signal });
+  const id = await media.upload(wholeBody(), { signal });
   return Response.json({ id });
 }
 // ANCHOR_END: upload

@@ -10,6 +10,7 @@ import { expect } from 'chai';
 import { WebSocket } from 'ws';
 import { getClient } from '../../../examples/web-front/client.js';
 import { media } from '../../../examples/web-front/handlers.js';
+import { POST } from '../../../examples/web-front/routes.js';
 import { createFront } from '../../../examples/web-front/server.js';
 import { type CallContext, Cluster, type ServerInterceptor, silentLogger, type Worker } from '../../../src/index.js';
 import { until } from '../../process/cli/flotilla.js';
@@ -98,11 +99,21 @@ describe('the example of a web front', () => {
     await upload(Buffer.of(1));
     const stored = () => readdirSync(join(folder, 'media')).length;
     const before = stored();
-    const sending = request(url, { method: 'POST' }).on('error', () => undefined);
+    const sending = request(url, { method: 'POST', headers: { 'content-length': 100 } }).on('error', () => undefined);
     sending.write('the beginning');
     await until(() => stored() > before);
     sending.destroy();
     await until(() => calls.at(-1)!.signal.aborted && stored() === before);
+  });
+
+  it('stores no body that middleware has cut, and none whose length is unknown', async () => {
+    await upload(Buffer.of(1));
+    const stored = () => readdirSync(join(folder, 'media')).length;
+    const before = stored();
+    const post = (headers: Record<string, string>) => POST(new Request(url, { method: 'POST', body: 'cut', headers }));
+    expect(String(await failure(post({ 'content-length': '100' })))).to.include('the body has 3 of its 100 bytes');
+    expect((await post({})).status).to.equal(411);
+    await until(() => stored() === before);
   });
 
   it('pauses a download that is not read, and cancels it when its reader disconnects', async () => {
