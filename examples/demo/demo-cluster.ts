@@ -56,7 +56,8 @@ export class DemoCluster {
     const ports = await freePorts(ids.length);
     const commands = ids.map((id, index) => workerCommand(options, seed, id, `127.0.0.1:${ports[index]}`));
     const workers = await Promise.all(commands.map((command) => NodeProcess.start(cli, command)));
-    const tls = await ensureNodeCertificate({ dir: certs, role: 'client', id: 'client' });
+    // The demo pauses jobs, which an ordinary client may not do.
+    const tls = await ensureNodeCertificate({ dir: certs, role: 'client', id: 'operator' });
     const client = await ClusterClient.connect({ directors: seed, tls, connectTimeoutMs: TIMEOUT_MS });
     const cluster = new DemoCluster(options, onEnd, byId(directorCommands), directors, workers, client);
     await until('the client has a connection to every worker', () => cluster.connected() === ids.length);

@@ -47,11 +47,6 @@ export class AccessControl implements AccessPolicy {
   }
 
   /** @internal */
-  includes(peer: PeerIdentity, other: PeerIdentity): boolean {
-    return this.rules?.includes(peer, other) === true;
-  }
-
-  /** @internal */
   isDenied(fingerprint: string): boolean {
     return this.denied.has(fingerprint);
   }

@@ -1,4 +1,4 @@
-import { type NodeRole, OWN_PREFIX, parseRangePermission } from '../base/index.js';
+import { type NodeRole, parseRangePermission } from '../base/index.js';
 import { coverKeys, isForGuardedKeys, namingOwnKeys } from './key-ranges.js';
 import { withEncodedNames } from './lock-names.js';
 
@@ -62,20 +62,6 @@ export class AccessRules {
     return (!isRange && rights.some((granted) => covers(granted, permission))) || coverKeys(rights, permission);
   }
 
-  /** Whether `holder` certainly has every permission that `other` has. */
-  includes(holder: Holder, other: Holder): boolean {
-    const rightsOf = (each: Holder): readonly string[] =>
-      each.role === 'director' ? ['*'] : (this.ruleFor(each)?.rights ?? []);
-    const rights = rightsOf(holder);
-    // The wildcards of a trusted holder also cover Flotilla's own keys.
-    const own = ['read', 'write', 'watch'].map((kind) => `${kind}:${OWN_PREFIX}*`);
-    return [...rightsOf(other), ...own.filter((wanted) => this.may(other, wanted))].every((wanted) =>
-      parseRangePermission(wanted) === undefined && !isForGuardedKeys(wanted)
-        ? rights.some((granted) => covers(granted, wanted))
-        : this.may(holder, wanted),
-    );
-  }
-
   /** Whether wider permissions cover Flotilla's own keys: workers keep them, and administrators can grant themselves anything. */
   private isTrusted(holder: Holder): boolean {
     return holder.role === 'worker' || this.may(holder, ADMINISTER);
@@ -108,6 +94,7 @@ export function installedRules(operators: readonly string[] = [OPERATOR], worker
  *   read:KEY · write:KEY · watch:KEY     keys of the metadata
  *   read-range:FROM..TO                  keys from FROM to before TO; the same for write and watch (`coverKeys`)
  *   call:SERVICE.METHOD                  methods of workers, and of services that you add to directors
+ *   configure:SERVICE.METHOD             pausing a method's jobs, and setting their rate and retention
  *   administer                           members, keys, backups, rules, the deny list
  *   anything else                        a custom permission, which a handler checks with `context.peer.may`
  * ```

@@ -7,7 +7,6 @@ import {
   type Implementation,
   isExemptFromShedding,
   type Service,
-  unobserved,
 } from '../rpc/index.js';
 import { ShardAttachment } from '../shards/index.js';
 import type { WorkerHost } from '../worker/index.js';
@@ -111,7 +110,7 @@ export class ActorHost extends ShardAttachment<ShardMembership, ActorSettings> i
       throw this.redirection(number, context);
     }
     const { name, actorsMax } = this.settings;
-    const { fingerprint } = unobserved(context.peer);
+    const { fingerprint } = context.peer;
     if (this.active.size >= actorsMax && !this.active.makeRoomFor(fingerprint)) {
       throw asRejection(RpcError.of('OVERLOADED', `the worker has ${actorsMax} active actors of ${name} (actorsMax)`));
     }

@@ -11,8 +11,6 @@ import {
   revocationOf,
   shedError,
   type TimedCall,
-  unobserved,
-  unobservedKey,
 } from '../rpc/index.js';
 import type { ActorMethod } from './api.js';
 
@@ -85,7 +83,7 @@ export class Mailboxes {
     const deadlineMs = (method.isOfStream ? undefined : context.deadline) ?? Number.POSITIVE_INFINITY;
     const startedAtMs = this.clock.nowMs();
     const { isExempt = false } = method;
-    const group = mailbox.groups.of(context.method, unobserved(context.peer).fingerprint, unobservedKey(context) ?? '');
+    const group = mailbox.groups.of(context.method, context.peer.fingerprint, context.fairnessKey ?? '');
     const call = { method, input, context, answer, scope, group, weightBytes, startedAtMs, deadlineMs, isExempt };
     this.byActor.set(actor, mailbox);
     mailbox.calls.push(call);
@@ -155,8 +153,8 @@ export class Mailboxes {
   private shed(actor: MailboxOwner, { calls }: Mailbox, why: string): void {
     if (this.reject(actor, abortReasonOf)) return;
     const counted = calls.filter(({ weightBytes }) => weightBytes > 0);
-    const ofCertificate = largestShare(counted, ({ context }) => unobserved(context.peer).fingerprint);
-    const surplus = largestShare(ofCertificate, ({ context }) => unobservedKey(context) ?? '').at(-1) as WaitingCall;
+    const ofCertificate = largestShare(counted, ({ context }) => context.peer.fingerprint);
+    const surplus = largestShare(ofCertificate, ({ context }) => context.fairnessKey ?? '').at(-1) as WaitingCall;
     const error = RpcError.of('OVERLOADED', `${why}, which is waiting for ${actor.activity}`, MAILBOX_FULL);
     this.take(actor, calls.lastIndexOf(surplus))?.answer.reject(asRejection(error));
   }

@@ -1,6 +1,6 @@
 import type { Timer } from '../base/index.js';
 import { chainOf } from '../client/index.js';
-import { type CallContext, callOf, unobserved } from '../rpc/index.js';
+import { type CallContext, callOf } from '../rpc/index.js';
 import type { MembershipHost } from '../shards/index.js';
 import { Activation, type ActivationHost, type ActivationShard } from './activation.js';
 import type { ActiveActors } from './active-actors.js';
@@ -203,7 +203,7 @@ export class Shard implements ActivationShard {
   private acceptsLateStream(method: ActorMethod, context: CallContext): boolean {
     const { worker, streamDurations } = this.host;
     // The running streams may wait for one that this worker opens.
-    const { role, id } = unobserved(context.peer);
+    const { role, id } = context.peer;
     if (role === 'worker' && id === worker.id) return true;
     const nowMs = worker.clock.nowMs();
     const isUrgent = this.isTooUrgentToWait(context);
@@ -244,7 +244,7 @@ export class Shard implements ActivationShard {
 
 /** A stream of another worker could hold the shard until the drain times out. If that worker drains too, it borrows the shard next. */
 function mayUseBorrowedShard(context: CallContext, holdingMethod: ActorMethod | undefined): boolean {
-  return holdingMethod === undefined ? unobserved(context.peer).role === 'worker' : callOf(context)?.isOwnWork === true;
+  return holdingMethod === undefined ? context.peer.role === 'worker' : callOf(context)?.isOwnWork === true;
 }
 
 /** Longer than a client's maximum backoff. */

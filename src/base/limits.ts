@@ -232,10 +232,6 @@ export const LIMITS = {
   jobAttemptErrorCharsMax: 300,
   /** Length at which a stack in that history is truncated. */
   jobStackCharsMax: 1_500,
-  /** Permissions that a job's handler has checked. With more, only its submitter and administrators can read the job. */
-  jobPermissionsMax: 16,
-  /** Length of such a permission, with the same consequence. */
-  jobPermissionCharsMax: 128,
   /** Ancestors of a job. */
   jobDepthMax: 16,
   /** Jobs per request. */

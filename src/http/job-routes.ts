@@ -120,7 +120,8 @@ function prefersAsync({ headers }: HttpRequest): boolean {
 /** Gives a reused key the status 422 and an input that is too large to store 413, and rethrows any other error. */
 function rejectSubmit(error: unknown): never {
   const reason = error instanceof RpcError ? error.reason : undefined;
-  if (reason === 'JOB_ID_CONFLICT') throw new Rejection(reason, 'this idempotency-key was used with another body', 422);
+  if (reason === 'JOB_ID_CONFLICT')
+    throw new Rejection(reason, 'this idempotency-key was used with another body or other headers', 422);
   if (reason !== 'MESSAGE_TOO_LARGE') throw error;
   const limits = `${LIMITS.jobMessageBytesMax} bytes or the cluster's messageBytesMax`;
   throw new Rejection('MESSAGE_TOO_LARGE', `the input of the job exceeds ${limits}`, 413);

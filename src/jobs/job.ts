@@ -10,15 +10,15 @@ import {
 } from '../base/index.js';
 import { type JobServiceClient, nextUpdate } from './directors.js';
 import { type JobChildrenOptions, readOptions } from './options.js';
+import { readPages } from './pages.js';
 import { jobFrame } from './protocol/job-frame.js';
-import { type AskedWith, fromBytes, type JobUpdate, type StampedRef, unknownJob } from './protocol/messages.js';
-import { ADMINISTER, PERSONAL_JOB } from './protocol/permissions.js';
+import { fromBytes, type JobUpdate, type StampedRef, unknownJob } from './protocol/messages.js';
+import { ADMINISTER, foreignJob } from './protocol/permissions.js';
 import { isUnsuccessful, type JobAttempt, type JobError, type JobStatus, originOfStored } from './protocol/status.js';
 
 /**
- * The handle of a job, in any process. All methods need the permission to call the job's method, and any that its
- * handler has checked. If the handler has looked at its caller, they fail with `FORBIDDEN` for another client, and with
- * `JOB_ID_CONFLICT` for another user. All but `status` and `remove` fail with `JOB_UNKNOWN` if there is no such job.
+ * The handle of a job, in any process. All methods need the permission to call the job's method, and fail with `FORBIDDEN` for
+ * another submitter's job, unless its method is `shared`. All but `status` and `remove` fail with `JOB_UNKNOWN` if there is no such job.
  * The handle from a submit belongs to that job alone, while the one from `get` reaches whichever job has the id.
  */
 export interface Job<Out = unknown> {
@@ -66,7 +66,7 @@ export interface JobWaitOptions {
 }
 
 /**
- * Returns one page of the jobs that a job has submitted with `parent`, by method and then oldest first.
+ * Returns the jobs that a job has submitted with `parent`, by method and then oldest first.
  *
  * @throws RpcError `JOB_UNKNOWN`, `FORBIDDEN`
  */
@@ -84,16 +84,13 @@ export class JobHandle<Out> implements Job<Out> {
   readonly #isDuplicate: boolean | undefined;
   /** Set by a submit, so that its handle never reaches a later job with the same id. */
   readonly #stamp: string | undefined;
-  /** Set by a submit. The handle from `get` asks with the headers of its handler's call instead. */
-  readonly #askedWith: AskedWith | undefined;
 
-  constructor({ method, id, stamp, askedWith }: StampedRef, service: JobServiceClient, isDuplicate?: boolean) {
+  constructor({ method, id, stamp }: StampedRef, service: JobServiceClient, isDuplicate?: boolean) {
     this.method = method;
     this.id = id;
     this.#service = service;
     this.#isDuplicate = isDuplicate;
     this.#stamp = stamp;
-    this.#askedWith = askedWith;
   }
 
   get isDuplicate(): boolean | undefined {
@@ -138,7 +135,10 @@ export class JobHandle<Out> implements Job<Out> {
   }
 
   async children(options?: JobChildrenOptions): Promise<readonly JobStatus[]> {
-    return await this.#service.children({ ...this.#ref(), ...readOptions('children', options) });
+    const { after, limit, ...selection } = readOptions('children', options);
+    return await readPages(limit, (last, size) =>
+      this.#service.children({ ...this.#ref(), ...selection, after: last ?? after, limit: size }),
+    );
   }
 
   async cancel(): Promise<boolean> {
@@ -158,8 +158,7 @@ export class JobHandle<Out> implements Job<Out> {
 
   #ref(): StampedRef {
     const { method, id } = this;
-    const [stamp, askedWith] = [this.#stamp, this.#askedWith];
-    return { method, id, ...(stamp !== undefined && { stamp }), ...(askedWith && { askedWith }) };
+    return this.#stamp === undefined ? { method, id } : { method, id, stamp: this.#stamp };
   }
 
   private change(action: 'cancel' | 'retry' | 'remove', atMs?: number): Promise<JobUpdate> {
@@ -169,8 +168,8 @@ export class JobHandle<Out> implements Job<Out> {
   private statusOf({ status, lacks }: JobUpdate): JobStatus {
     if (status !== undefined) return status;
     if (lacks === undefined) throw unknownJob(this);
-    const subject = lacks === ADMINISTER ? `${PERSONAL_JOB}: any client but its submitter` : 'reading this job';
-    throw operationError('FORBIDDEN', `${subject} needs the permission ${lacks}`, { details: { right: lacks } });
+    if (lacks === ADMINISTER) throw foreignJob(this.method);
+    throw operationError('FORBIDDEN', `reading this job needs the permission ${lacks}`, { details: { right: lacks } });
   }
 
   private outputOf(update: JobUpdate): Uint8Array {

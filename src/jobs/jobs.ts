@@ -6,7 +6,6 @@ import {
   type Caller,
   type ClientMethod,
   type ClusterCallOptions,
-  JOB_PROGRESS,
   type MethodRef,
   type Methods,
   methodRef,
@@ -14,7 +13,6 @@ import {
   type Service,
   withPropagatedHeaders,
 } from '../rpc/index.js';
-import { childIdsOf } from './child-ids.js';
 import { directorsOf, type JobServiceClient } from './directors.js';
 import { type Job, JobHandle } from './job.js';
 import { JobNames } from './job-names.js';
@@ -22,15 +20,15 @@ import {
   BY_NAME,
   type JobListOptions,
   type JobOptions,
-  type JobParent,
   type JobSelection,
   type JobSettingsChange,
   readOptions,
   type SubmitOptions,
   submissionOf,
 } from './options.js';
-import { JOB_HEADER, parseJobHeader } from './protocol/job-header.js';
-import { fromBytes, idConflict, type ParentRef, type SubmitRequest } from './protocol/messages.js';
+import { readPages } from './pages.js';
+import { fromBytes, type SubmitRequest } from './protocol/messages.js';
+import { runningAttemptOf } from './protocol/running-attempt.js';
 import type { JobQueueStatus, JobSettings, JobStatus } from './protocol/status.js';
 import { changeJobs } from './selection.js';
 import { submitInParts } from './staged-submit.js';
@@ -81,12 +79,12 @@ export function jobs(client: JobCaller): Jobs {
   return own;
 }
 
-/** Returns the job that a handler is running, or `undefined` in a direct call. A node that may call the method can forge it. */
-export function jobOf<Progress = unknown>({ headers }: Pick<CallContext, 'headers'>): CurrentJob<Progress> | undefined {
-  const header = parseJobHeader(headers[JOB_HEADER]);
-  if (header === undefined) return undefined;
-  const job = { id: header.id, attempt: header.attempt, isLastAttempt: header.isLastAttempt };
-  const progress: string | undefined = Reflect.get(headers, JOB_PROGRESS);
+/** Returns the job that a handler is running, or `undefined` in a direct call. */
+export function jobOf<Progress = unknown>(context: Pick<CallContext, 'headers'>): CurrentJob<Progress> | undefined {
+  const running = runningAttemptOf(context);
+  if (running === undefined) return undefined;
+  const { id, attempt, isLastAttempt, progress } = running;
+  const job = { id, attempt, isLastAttempt };
   return progress === undefined ? job : { ...job, progress: fromBytes(Buffer.from(progress, 'base64')) as Progress };
 }
 
@@ -139,17 +137,21 @@ export interface JobMethod<In = unknown, Out = unknown> {
   all(items: Iterable<JobItem<In>>, options?: Omit<SubmitOptions, 'id'>): Promise<Job<Out>[]>;
   /** Returns the handle of a job. It makes no request. */
   get(id: string): Job<Out>;
-  /** Returns one page of jobs, oldest first. */
+  /** Returns the jobs that the client may read, oldest first. */
   list(options?: JobListOptions): Promise<readonly JobStatus[]>;
   /**
-   * Cancels the selected jobs that have not ended, and returns their number. It skips those that the client may not change.
+   * Cancels the selected jobs that have not ended, and returns their number. It skips those of other submitters.
    *
    * @throws RpcError `INPUT_INVALID` unless the selection has a `fairnessKey` or a `state`
    */
   cancelAll(selection: JobSelection): Promise<number>;
   /** Like {@link cancelAll}, but retries the jobs. `state` is `failed` by default. */
   retryAll(selection: JobSelection): Promise<number>;
-  /** Changes settings for the whole cluster, and returns all of them. */
+  /**
+   * Changes settings for the whole cluster, and returns all of them.
+   *
+   * @throws RpcError `FORBIDDEN` for a change without the permission `configure:SERVICE.METHOD` or `administer`
+   */
   configure(settings: JobSettingsChange): Promise<JobSettings>;
 }
 
@@ -173,7 +175,12 @@ function jobMethod(ref: MethodRef, directors: JobServiceClient): JobMethod {
     get,
     all: async (items: Iterable<JobItem<unknown>>, options?: SubmitOptions) =>
       await submit(checked(items, options), options),
-    list: async (options?: JobListOptions) => await directors.list({ method, ...readOptions('list', options) }),
+    list: async (options?: JobListOptions) => {
+      const { after, limit, ...selection } = readOptions('list', options);
+      return await readPages(limit, (last, size) =>
+        directors.list({ method, ...selection, after: last?.sequence ?? after, limit: size }),
+      );
+    },
     cancelAll: async (selection: JobSelection) =>
       await changeJobs(directors, method, 'cancel', readSelection(selection)),
     retryAll: async (selection: JobSelection) =>
@@ -210,49 +217,43 @@ async function submitJobs(
   } = readOptions('submit', options);
   const headers = withPropagatedHeaders(parent, explicit);
   const transaction = given && encodeRequest({ command: txnCommandOf(given), origin: 'user', session: undefined });
-  const childIds = definition.idempotent === true ? undefined : childIdsOf(parent, method);
+  const running = parent && runningAttemptOf(parent);
   // A random id cannot be a duplicate.
   let hasIds = false;
+  // A generator may change an input after it has yielded it, so each one is encoded before the next is read.
+  const all = Array.from(items, ({ input, ...own }) => {
+    const job = { ...defaults, ...readOptions('job', own) };
+    if (job.id !== undefined) hasIds = true;
+    else if (matchBy === 'id') throw operationError('INPUT_INVALID', "matchBy: 'id' needs an id");
+    else if (running !== undefined && definition.idempotent !== true) throw unnamedChild(method);
+    return submissionOf(ref, input, job, inheritedKey);
+  });
+  const request = {
+    method,
+    jobs: all,
+    transaction,
+    requestId: hasIds ? randomInt(2 ** 32) : undefined,
+    parent: running && { method: running.method, id: running.id, token: running.token },
+    matchBy,
+    isShared: definition.shared,
+  };
   const send = async (part: SubmitRequest): Promise<Job[]> => {
     // Only the id of a job tells the leader that it has applied a transaction already.
     const idempotent = part.jobs.length === 0 && transaction !== undefined ? false : undefined;
-    const reply = await submitInParts(directors, part, { headers, signal, idempotent });
-    const { areNew, stamps, otherHeaders } = 'areNew' in reply ? reply : { areNew: reply };
-    return part.jobs.map(({ id }, at) => {
-      const job = { method: part.method, id };
-      const stamp = stamps?.[at];
-      if (stamp === null) throw idConflict(job, 'another input');
-      return new JobHandle(
-        { ...job, stamp, askedWith: otherHeaders?.[at] ?? {} },
-        directors,
-        hasIds && areNew[at] === false,
-      );
-    });
+    const { areNew, stamps } = await submitInParts(directors, part, { headers, signal, idempotent });
+    return part.jobs.map(
+      ({ id }, at) => new JobHandle({ method: part.method, id, stamp: stamps[at] }, directors, hasIds && !areNew[at]),
+    );
   };
-  try {
-    // A generator may change an input after it has yielded it, so each one is encoded before the next is read.
-    const all = Array.from(items, ({ input, ...own }) => {
-      const job = { ...defaults, ...readOptions('job', own) };
-      if (matchBy === 'id' && (job.id ?? childIds) === undefined)
-        throw operationError('INPUT_INVALID', "matchBy: 'id' needs an id");
-      if (childIds !== undefined) job.id ??= childIds.take();
-      hasIds ||= job.id !== undefined;
-      return submissionOf(ref, input, job, inheritedKey);
-    });
-    const request = {
-      method,
-      jobs: all,
-      transaction,
-      requestId: hasIds ? randomInt(2 ** 32) : undefined,
-      parent: parentRefOf(parent),
-      withStamps: true,
-      matchBy,
-    };
-    return await (names.isRenamed ? names.submit(request, send, signal) : send(request));
-  } catch (error) {
-    childIds?.giveBack();
-    throw error;
-  }
+  return await (names.isRenamed ? names.submit(request, send, signal) : send(request));
+}
+
+function unnamedChild(method: string): RpcError {
+  const problem = `a child of ${method} needs an id, because a retried parent would run it again and it is not declared idempotent`;
+  return operationError(
+    'INPUT_INVALID',
+    `${problem}: derive the id from jobOf(context).id and the child's part of the work`,
+  );
 }
 
 /** Checks the arguments of `all`. */
@@ -267,12 +268,6 @@ function* checked(items: Iterable<JobItem<unknown>>, options: SubmitOptions | un
     if (!isItem || count > LIMITS.jobsPerRequestMax) throw operationError('INPUT_INVALID', usage);
     yield item;
   }
-}
-
-/** `undefined` in a direct call. */
-function parentRefOf(context: JobParent | undefined): ParentRef | undefined {
-  const header = parseJobHeader(context?.headers[JOB_HEADER]);
-  return header && { method: header.method, id: header.id, token: header.token };
 }
 
 /** A key that is accidentally `undefined` must not select the jobs of all tenants. */

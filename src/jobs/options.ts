@@ -27,8 +27,8 @@ import {
 export interface JobOptions {
   /**
    * Identifies the job within its method, in at most 256 characters. While it is kept, another submit with this id changes nothing,
-   * and fails with `JOB_ID_CONFLICT` if its input or transaction differs. Default: a time-ordered UUID. A child that is not
-   * idempotent gets an id from its position among its parent's submits, so that a retried parent finds it.
+   * and fails with `JOB_ID_CONFLICT` if its submitter, input, transaction, fairness key or headers differ. Default: a time-ordered
+   * UUID. A child needs an id unless its method is idempotent, so that a retried parent finds it.
    */
   readonly id?: string | undefined;
   /** The job starts no earlier than this long after the submit, and no earlier than `startAt`. */
@@ -63,12 +63,13 @@ export interface SubmitOptions extends JobOptions {
   readonly transaction?: JobTransaction | undefined;
   /**
    * The context of the handler that submits the jobs and waits for them. They inherit its fairness key and its propagated
-   * headers. If the handler runs a job, they can also use its slot, and are kept, protected and cancelled with that job.
-   * Parents share a child with the same id and input.
+   * headers. If the handler runs a job, they can also use its slot, and are kept and cancelled with that job.
+   * They belong to its submitter.
    */
   readonly parent?: JobParent | undefined;
   /**
-   * With `id`, the id alone names the work: a submit gets the existing job whatever its input and transaction are. Default `input`.
+   * With `id`, the id alone names the work: a submit gets the existing job whatever its input, transaction, fairness key and
+   * headers are, unless that job belongs to another submitter. Default `input`.
    */
   readonly matchBy?: 'input' | 'id' | undefined;
   /** Ends the wait for the acknowledgement. It does not cancel the job. */
@@ -92,7 +93,7 @@ export interface JobSelection {
 export interface JobListOptions extends JobSelection {
   /** The `sequence` of the last job of the previous page. */
   readonly after?: number | undefined;
-  /** From 1 to 1,000. Default 100. */
+  /** Default: all jobs. */
   readonly limit?: number | undefined;
 }
 
@@ -100,7 +101,7 @@ export interface JobChildrenOptions {
   readonly state?: JobState | undefined;
   /** The last child of the previous page. */
   readonly after?: Pick<JobStatus, 'method' | 'sequence'> | undefined;
-  /** From 1 to 1,000. Default 100. */
+  /** Default: all jobs. */
   readonly limit?: number | undefined;
 }
 

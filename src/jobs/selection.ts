@@ -26,9 +26,8 @@ export async function changeJobs(
     const page = await directors.list({ ...selection, method, after, limit: PAGE_JOBS });
     const outcomes = await Promise.allSettled(page.filter(({ state }) => applies(state)).map(change));
     for (const outcome of outcomes) {
-      // A job that its handler has reserved for other clients or users must not block the rest.
-      if (outcome.status === 'rejected' && !OF_OTHERS.includes(RpcError.from(outcome.reason).reason))
-        throw outcome.reason;
+      // A job that cannot be changed, for example because its submitter's certificate is revoked, must not block the rest.
+      if (outcome.status === 'rejected' && RpcError.from(outcome.reason).reason !== 'FORBIDDEN') throw outcome.reason;
       if (outcome.status === 'fulfilled' && outcome.value) changed += 1;
     }
     after = page[PAGE_JOBS - 1]?.sequence;
@@ -36,5 +35,4 @@ export async function changeJobs(
   return changed;
 }
 
-const OF_OTHERS: readonly string[] = ['FORBIDDEN', 'JOB_ID_CONFLICT'];
 const PAGE_JOBS = LIMITS.jobsPerRequestMax / 4;

@@ -2,14 +2,7 @@ import { RpcError, type Timer, waitAtMost } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
 import type { MetadataLease } from '../metadata/index.js';
 import type { Metric } from '../observability/index.js';
-import {
-  asRejection,
-  type CallContext,
-  callOf,
-  type Methods,
-  type PartitionAddress,
-  unobserved,
-} from '../rpc/index.js';
+import { asRejection, type CallContext, callOf, type Methods, type PartitionAddress } from '../rpc/index.js';
 import { ShardAttachment, type ShardLocation } from '../shards/index.js';
 import type { WorkerHost } from '../worker/index.js';
 import type { PartitionHandler, PartitionSettings } from './api.js';
@@ -142,7 +135,7 @@ export class PartitionHost extends ShardAttachment<PartitionMembership, Partitio
   private serves(context: CallContext): boolean {
     if (this.haveCallsEnded) return false;
     if (this.membership?.isLast !== true) return true;
-    return this.isClosingSoon ? callOf(context)?.isOwnWork === true : unobserved(context.peer).role === 'worker';
+    return this.isClosingSoon ? callOf(context)?.isOwnWork === true : context.peer.role === 'worker';
   }
 
   private rejectionOf(method: string, target: PartitionAddress | undefined): RpcError {

@@ -42,6 +42,7 @@ const methodSchema = v.object({
   idempotent: v.boolean(),
   concurrency: v.exactOptional(v.pipe(countSchema, v.minValue(1))),
   loadShedding: v.exactOptional(v.boolean()),
+  shared: v.exactOptional(v.boolean()),
   queueTimeoutMs: v.exactOptional(v.pipe(v.number(), v.minValue(0))),
   bufferBytesMax: v.exactOptional(v.pipe(countSchema, v.minValue(1))),
   currentName: v.exactOptional(v.pipe(v.string(), v.maxLength(255))),

@@ -28,6 +28,8 @@ export interface WorkerMethod {
   /** The method's own option, if it has one. */
   readonly loadShedding?: boolean;
   /** The method's own option, if it has one. */
+  readonly shared?: boolean;
+  /** The method's own option, if it has one. */
   readonly queueTimeoutMs?: number;
   /** The method's own option, if it has one. */
   readonly bufferBytesMax?: number;

@@ -15,8 +15,6 @@ export interface AccessPolicy {
   readonly expired?: string | undefined;
   /** `undefined` while the rules are not known yet. */
   may(peer: PeerIdentity, permission: string): boolean | undefined;
-  /** Whether `peer` has every permission that `other` has. @internal */
-  includes?(peer: PeerIdentity, other: PeerIdentity): boolean;
   /** Whether a certificate is on the cluster's deny list. @internal */
   isDenied?(fingerprint: string): boolean;
   /** Calls `listener` after each change of `version`. Returns a function that removes it. */

@@ -5,10 +5,10 @@ import type { Headers } from './service.js';
 export const USER_HEADER = 'flotilla-user';
 
 /**
- * The key under which the headers of a job's attempt hold the progress of an earlier one, in base64. It is a symbol, because the
- * value may be too large for a call to which the handler passes its headers.
+ * The key under which the headers of a job's handler describe its attempt, as JSON. It is a symbol, so no caller can send it, and
+ * a handler that forwards its headers does not pass it on.
  */
-export const JOB_PROGRESS = Symbol.for('flotilla-rpc.jobProgress');
+export const JOB_ATTEMPT = Symbol.for('flotilla-rpc.jobAttempt');
 
 /**
  * Sent by a caller that reopens an interrupted server stream. If the method has `resume`, a draining server then ends the

@@ -42,7 +42,7 @@ export { checkReply } from './check-reply.js';
 export { type ErrorOf, isDeclaredError, type MethodErrors, withErrors } from './declared-errors.js';
 export { earlierNamesOf } from './earlier-names.js';
 export { fairnessKeyOf, NO_KEY } from './fairness-key.js';
-export { JOB_PROGRESS, LEADER_HEADER, RESUME_HEADER, replyHeaderEntries, USER_HEADER } from './headers.js';
+export { JOB_ATTEMPT, LEADER_HEADER, RESUME_HEADER, replyHeaderEntries, USER_HEADER } from './headers.js';
 export {
   type ClientInterceptor,
   type ClientInvoke,
@@ -85,13 +85,13 @@ export { RootContext } from './server/async-context.js';
 export {
   type CallState,
   callOf,
+  jobAttemptOf,
   jobCallOf,
   outputOf,
   queueTimerOf,
   remainingMs,
   revocationOf,
   throwIfRevoked,
-  unobservedKey,
 } from './server/call-context.js';
 export { declaredError } from './server/declared-error.js';
 export { asRejection, isHandlerFailure, withPublicDetail } from './server/handler-error.js';
@@ -100,14 +100,6 @@ export type { JobCall } from './server/job-call.js';
 export type { LocalCall, LocalReceiver } from './server/local-call.js';
 export { LocalCalls, type LocalRequest } from './server/local-calls.js';
 export type { MethodOutcomes } from './server/method-faults.js';
-export {
-  ALL_HEADERS,
-  type CallerFacts,
-  IDENTITY,
-  mayNameCaller,
-  observedCaller,
-  unobserved,
-} from './server/observed-caller.js';
 export type { ServerCounters, ServerLimits, ServerOptions } from './server/options.js';
 export type { QueueTimer } from './server/queue-timer.js';
 // The public subclass has the plain name. The package's bundle would number one of two classes with the same name.

@@ -21,6 +21,11 @@ export interface MethodOptions<In, Out, RawIn = unknown, RawOut = unknown> {
    */
   readonly idempotent?: boolean;
   /**
+   * Whether every client that may call the method may also read, list, change and reuse its jobs. Set it only if a job's outcome
+   * is the same for every caller. The value in the workers' definition applies. Default false: a job belongs to its submitter.
+   */
+  readonly shared?: boolean;
+  /**
    * Maximum number of calls of this method that one worker runs concurrently, a positive integer. Further calls of a
    * `ClusterClient` wait in the caller until their deadline, and go to the first worker with a free slot. The value in
    * the worker's definition applies. Default: no limit for the method.
@@ -265,8 +270,9 @@ function checkDefinition(method: string, definition: AnyMethod | undefined): voi
   if (typeof definition?.kind !== 'string') {
     throw new FlotillaError('SERVICE_INVALID', `${method} must be the result of unary(), serverStream() or the like`);
   }
-  if (definition.loadShedding !== undefined && typeof definition.loadShedding !== 'boolean') {
-    throw new FlotillaError('SERVICE_INVALID', `loadShedding of ${method} must be true or false`);
+  for (const flag of ['loadShedding', 'shared'] as const) {
+    if (definition[flag] === undefined || typeof definition[flag] === 'boolean') continue;
+    throw new FlotillaError('SERVICE_INVALID', `${flag} of ${method} must be true or false`);
   }
   for (const side of ['input', 'output'] as const) {
     if (definition[side] === undefined || definition[side]?.['~standard'] !== undefined) continue;

@@ -14,7 +14,6 @@ import {
   type MethodRef,
   outputOf,
   type UntypedHandler,
-  unobserved,
 } from '../rpc/index.js';
 
 /** An interceptor for clients and for servers. */
@@ -98,12 +97,12 @@ function withTraceContext(
 /** Wraps the handler of a method in spans, which belong to the trace of the caller. */
 function traceServer(api: OpenTelemetry, next: UntypedHandler, method: MethodRef): UntypedHandler {
   const begin = (call: CallContext): CallSpan => {
-    const parent = api.propagation.extract(api.ROOT_CONTEXT, unobserved(call.headers));
+    const parent = api.propagation.extract(api.ROOT_CONTEXT, call.headers);
     const { host, port } = call.remote;
     const attributes = {
       'client.address': host,
       'client.port': port,
-      'flotilla.peer': unobserved(call.peer).id,
+      'flotilla.peer': call.peer.id,
       'network.transport': call.protocol,
     };
     const span = new CallSpan(api, parent, method, api.SpanKind.SERVER, attributes, isServerFault);

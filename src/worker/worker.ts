@@ -657,13 +657,13 @@ interface Assembly {
 function methodsOf({ service }: Implementation, callsMax: number): WorkerMethod[] {
   if (service.name.startsWith(INTERNAL_PREFIX)) return [];
   return Object.entries(service.methods).flatMap(([name, definition]) => {
-    const { kind, idempotent, loadShedding, queueTimeoutMs, bufferBytesMax, batch } = definition;
+    const { kind, idempotent, shared, loadShedding, queueTimeoutMs, bufferBytesMax, batch } = definition;
     const { concurrency = batch === undefined ? callsMax : 1 } = definition;
     const method = {
       name: methodName(service.name, name),
       kind,
       idempotent: idempotent ?? false,
-      ...definedOnly({ loadShedding, queueTimeoutMs, bufferBytesMax, isActor: definition.shardOf && true }),
+      ...definedOnly({ shared, loadShedding, queueTimeoutMs, bufferBytesMax, isActor: definition.shardOf && true }),
     };
     // Clients and gauges count calls, not batches.
     const current = isLimited(definition) ? { ...method, concurrency: concurrency * (batch?.sizeMax ?? 1) } : method;

@@ -44,7 +44,7 @@ const logger: Logger = {
 serveRequests({
   startDirector: async (options: DirectorOptions) => {
     letHeapGrow();
-    director = await Director.start({ ...options, logger, transport: benchTransport() });
+    director = await Director.start({ ...options, operators: ['*'], logger, transport: benchTransport() });
   },
   isLeader: () => director.status().groups[0]?.leader === director.id,
   term: () => director.status().groups[0]?.term,

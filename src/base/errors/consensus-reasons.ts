@@ -241,8 +241,9 @@ export const CONSENSUS_REASONS = {
   JOB_ID_CONFLICT: {
     code: 'ALREADY_EXISTS',
     ...FINAL_REJECTION,
-    meaning: 'the id of a submitted job belongs to a job with another input or transaction, so nothing was stored',
-    remedy: "use another id, remove that job, or set `matchBy: 'id'` if the id alone names the work",
+    meaning:
+      'the id of a submitted job belongs to a job with another submitter, input, transaction, fairness key or header, so nothing was stored',
+    remedy: "use another id; for your own job, remove it, or set `matchBy: 'id'` if the id alone names the work",
   },
   JOB_CONDITION_FAILED: {
     code: 'FAILED_PRECONDITION',

@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { escapeText, formatDuration, LIMITS, nearest, RpcError } from '../../base/index.js';
+import { escapeText, formatDuration, nearest, RpcError } from '../../base/index.js';
 import type { ClusterClient } from '../../client/index.js';
 import {
   childrenOf,
@@ -48,14 +48,12 @@ function addQueries(add: AddCommand, run: Run): void {
     .option('--state <STATE>', `only jobs that are ${JOB_STATES.join(', ')} (default: all)`, oneOf(JOB_STATES))
     .option('--fairness-key <KEY>', 'only jobs with this fairness key (default: all)', nonEmptyKey)
     .option('--after <SEQUENCE>', 'continue a list after this job (default: from the start)', count)
-    .option('--limit <N>', `maximum number of jobs (default: ${PAGE})`, wholeNumber(1, LIMITS.jobsPerRequestMax))
+    .option('--limit <N>', 'maximum number of jobs (default: all)', limit)
     .action((method: string | undefined, { state, fairnessKey, after, limit }: JobListOptions) => {
       if (method === undefined && (state ?? fairnessKey ?? after ?? limit) !== undefined)
         throw new UsageError('--state, --fairness-key, --after and --limit need a METHOD');
       return run(method, (all) =>
-        method === undefined
-          ? listQueues(all)
-          : list(all.method(method), { state, fairnessKey, after, limit: limit ?? PAGE }),
+        method === undefined ? listQueues(all) : list(all.method(method), { state, fairnessKey, after, limit }),
       );
     });
   add('show', 'Show a job with its input, last attempts, first children, and progress, result or error.')
@@ -65,7 +63,7 @@ function addQueries(add: AddCommand, run: Run): void {
     .argument('<ID>', 'id of the parent')
     .option('--state <STATE>', `only children that are ${JOB_STATES.join(', ')} (default: all)`, oneOf(JOB_STATES))
     .option('--after <METHOD:SEQUENCE>', 'continue a list after this child (default: from the start)', childPosition)
-    .option('--limit <N>', 'maximum number of children', wholeNumber(1, LIMITS.jobsPerRequestMax), PAGE)
+    .option('--limit <N>', 'maximum number of children (default: all)', limit)
     .action((method: string, id: string, { state, after, limit }: JobChildrenOptions) =>
       run(method, (all) => listChildren(all.method(method).get(id), { state, after, limit })),
     );
@@ -271,7 +269,7 @@ async function configure(all: Jobs, method: string, changes: JobSettingsChange):
 }
 
 const count = wholeNumber(0, Number.MAX_SAFE_INTEGER);
-const PAGE = 100;
+const limit = wholeNumber(1, Number.MAX_SAFE_INTEGER);
 const SHOWN_CHILDREN = 20;
 const QUEUE_COLUMNS: readonly TableColumn<JobQueueStatus>[] = [
   { title: 'METHOD', value: ({ method }) => method },

@@ -1,10 +1,10 @@
 import { RpcError, type Timer } from '../../base/index.js';
 import { type Metric, single } from '../../observability/index.js';
 import type { CallPeer, Headers } from '../../rpc/index.js';
-import { type JobRequest, toSubmitter } from '../protocol/messages.js';
+import type { ConfigureRequest, JobRequest } from '../protocol/messages.js';
 import type { JobObstacles, UnservedJobs } from '../protocol/obstacles.js';
 import { ADMINISTER } from '../protocol/permissions.js';
-import { hasEnded, JOB_STATES, type JobState } from '../protocol/status.js';
+import { hasEnded, JOB_STATES, type JobSettings, type JobState } from '../protocol/status.js';
 import { Changes } from './changes.js';
 import { Claims } from './claims.js';
 import type { BrokerDependencies } from './dependencies.js';
@@ -12,9 +12,8 @@ import { Dispatcher } from './dispatcher.js';
 import { Duplicates } from './duplicates.js';
 import { Expiry } from './expiry.js';
 import { Families } from './families.js';
-import { maySeeFilter } from './job-access.js';
-import { JobGuard } from './job-guard.js';
-import type { JobQueue } from './job-queue.js';
+import { JobAccess, maySeeFilter, requesterOf } from './job-access.js';
+import { DEFAULT_SETTINGS, type JobQueue } from './job-queue.js';
 import { JobQuota } from './job-quota.js';
 import { JobTable } from './job-table.js';
 import { Journal } from './journal.js';
@@ -23,6 +22,7 @@ import { Queries } from './queries.js';
 import { queueRows } from './queue-rows.js';
 import { QuotaWatch } from './quota-watch.js';
 import { type CheckedRequest, checkRequest } from './requests.js';
+import { ServedMethods } from './served-methods.js';
 import { Submissions } from './submissions.js';
 import { UnsentClaims } from './unsent-claims.js';
 import { UnservedWatch } from './unserved-watch.js';
@@ -68,11 +68,13 @@ export class JobBroker {
     this.families = new Families(clock, table, claims, this.links);
     this.dispatcher = new Dispatcher(clock, table, quota, placement, claims);
     this.workers = new WorkerRequests(deps, table, quota, this.links, claims);
-    const guard = new JobGuard(table);
-    this.submissions = new Submissions(deps, table, quota, this.families, new Duplicates(deps, table, claims, guard));
-    this.changes = new Changes(deps, table, quota, claims, this.families, guard);
-    this.queries = new Queries(table, clock, guard, { quota, claims, placement, unserved });
-    this.expiry = new Expiry(deps, table, guard, quota);
+    const methods = new ServedMethods(deps.registry);
+    const access = new JobAccess(methods);
+    const duplicates = new Duplicates(clock, table, claims, access);
+    this.submissions = new Submissions(deps, table, quota, this.families, duplicates, methods);
+    this.changes = new Changes(deps, table, quota, claims, this.families, access);
+    this.queries = new Queries(table, clock, access, { quota, claims, placement, unserved });
+    this.expiry = new Expiry(table, quota);
   }
 
   /**
@@ -134,7 +136,8 @@ export class JobBroker {
   /** `undefined` if there are none. @param peer who asks, unless that is the director's own process */
   obstacles(peer?: CallPeer): JobObstacles | undefined {
     const isShown = ({ method, filter }: UnservedJobs): boolean =>
-      peer === undefined || maySeeFilter(this.table.queues.get(method)?.waitingCounts, filter, peer);
+      peer === undefined ||
+      maySeeFilter(this.table.queues.get(method)?.waitingCounts, filter, { peer, user: undefined });
     const unserved = this.unserved
       .list()
       .slice(0, OBSTACLES_MAX)
@@ -177,19 +180,25 @@ export class JobBroker {
     if (operation === 'submit') return submissions.submit(input, peer, headers);
     if (operation === 'wait') return queries.wait(input, peer, signal);
     if (operation === 'get') return queries.get({ askedWith: headers, ...input }, peer);
-    if (operation === 'list') return queries.list({ askedWith: headers, ...input }, peer, signal);
+    if (operation === 'list') return queries.list(input, requesterOf(peer, headers), signal);
     if (operation === 'children') return queries.children({ askedWith: headers, ...input }, peer, signal);
     if (operation === 'change') {
       const request = { askedWith: headers, ...input };
       return copies.once(input, () => this.changes.apply(request, peer)).then(() => queries.brief(request, peer));
     }
-    if (operation !== 'configure') return queries.queues(peer, headers, signal);
+    if (operation === 'configure') return this.configure(input, peer);
+    return queries.queues(requesterOf(peer, headers), signal);
+  }
+
+  /** Settings affect every submitter's jobs, so the permission to call the method only allows reading them. */
+  private async configure(request: ConfigureRequest, peer: CallPeer): Promise<JobSettings> {
+    const { method, settings: changes } = request;
+    if (Object.keys(changes).length === 0) return this.table.queues.get(method)?.settings ?? DEFAULT_SETTINGS;
+    if (!peer.may(ADMINISTER)) peer.demand(`configure:${method}`);
     this.quota.checkWrite();
-    const queue = submissions.queueOf(input.method, peer);
-    const author = peer.may(ADMINISTER) ? undefined : toSubmitter(peer);
-    return copies
-      .once(input, async () => this.table.configure(queue, input.settings, author))
-      .then(() => queue.settings);
+    const queue = this.submissions.queueOf(method, peer);
+    await this.table.copies.once(request, async () => this.table.configure(queue, changes));
+    return queue.settings;
   }
 
   /** Starts what the latest changes have made possible. */

@@ -5,11 +5,11 @@ import { hasEnded, isUnsuccessful } from '../protocol/status.js';
 import type { Claims } from './claims.js';
 import type { BrokerDependencies } from './dependencies.js';
 import type { Families } from './families.js';
-import { checkCaller, demandForJob, restartedBy } from './job-access.js';
-import type { JobGuard } from './job-guard.js';
+import type { JobAccess } from './job-access.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobQuota } from './job-quota.js';
 import type { JobTable } from './job-table.js';
+import { restartedBy } from './record.js';
 
 /** Cancels, retries and removes jobs on a client's request. */
 export class Changes {
@@ -18,7 +18,7 @@ export class Changes {
   private readonly quota: JobQuota;
   private readonly claims: Claims;
   private readonly families: Families;
-  private readonly guard: JobGuard;
+  private readonly access: JobAccess;
 
   constructor(
     deps: BrokerDependencies,
@@ -26,25 +26,23 @@ export class Changes {
     quota: JobQuota,
     claims: Claims,
     families: Families,
-    guard: JobGuard,
+    access: JobAccess,
   ) {
     this.deps = deps;
     this.table = table;
     this.quota = quota;
     this.claims = claims;
     this.families = families;
-    this.guard = guard;
+    this.access = access;
   }
 
-  /** Does nothing if the job's state does not allow the action. @throws RpcError `FORBIDDEN`, `JOB_ID_CONFLICT`, `DISK_FULL`, `KV_FULL` */
+  /** Does nothing if the job's state does not allow the action. @throws RpcError `FORBIDDEN`, `DISK_FULL`, `KV_FULL` */
   async apply(request: ChangeRequest, peer: CallPeer): Promise<void> {
     const { table } = this;
     const { action } = request;
     const entry = table.findStamped(request);
     if (entry === undefined) return;
-    const record = this.claims.recordOf(entry);
-    demandForJob(peer, this.guard.missingToChange(entry, record, peer));
-    checkCaller(request, { ...record, reads: entry.queue.permissions.readsOf(record, entry.state) }, peer);
+    this.access.demand(entry, request, peer);
     if (action !== 'remove' || table.children.has(entry)) this.quota.checkWrite();
 
     if (action !== 'retry' && !hasEnded(entry.state)) this.claims.cancel(entry, 'the job was cancelled');

@@ -62,7 +62,7 @@ export class Claims {
     return claim !== undefined && this.running.get(claim.entry) === claim;
   }
 
-  /** The job's latest record. While it runs, that is the claim's copy, which may have permissions that are not stored yet. */
+  /** The job's latest record. While it runs, that is the claim's copy, which need not be decoded. */
   recordOf(entry: JobEntry): JobRecord {
     return this.running.get(entry)?.record ?? this.table.read(entry);
   }

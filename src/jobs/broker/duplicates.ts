@@ -1,13 +1,12 @@
-import type { CallPeer } from '../../rpc/index.js';
-import { type AskedWith, idConflict } from '../protocol/messages.js';
+import type { Clock } from '../../base/index.js';
+import { type CallPeer, type Headers, USER_HEADER } from '../../rpc/index.js';
+import { foreignId, idConflict } from '../protocol/messages.js';
 import { hasEnded } from '../protocol/status.js';
 import { isNeeded } from './child-index.js';
 import type { Claims } from './claims.js';
-import type { BrokerDependencies } from './dependencies.js';
 import type { ParentAttempt } from './families.js';
 import { type InputMatch, isSameInput, matchInput } from './input-digest.js';
-import { isForAnother, restartedBy } from './job-access.js';
-import type { JobGuard } from './job-guard.js';
+import { isSameIdentity, type JobAccess, requesterOf } from './job-access.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobTable } from './job-table.js';
 import {
@@ -16,107 +15,91 @@ import {
   isSafeToRepeat,
   type JobRecord,
   linkOf,
-  nameOf,
-  ownerOf,
+  ownAccountOf,
+  restartedBy,
   type StoredParent,
-  submitterOf,
 } from './record.js';
-import { mayShareById } from './sharing.js';
 
 /** A submitted job whose id exists. */
-export interface Duplicate {
+export interface Duplicate extends Pick<JobRecord, 'submitter' | 'headers' | 'sharing'> {
+  /** The existing job. The other fields are those of the submit. */
   readonly job: JobEntry;
-  /** That of the submit. */
   readonly input: Uint8Array;
+  readonly fairnessKey: string | undefined;
   /** Whether the id alone names the work. */
   readonly isById: boolean;
-  /** The headers in which the submit differs from the job. */
-  readonly otherHeaders: AskedWith | undefined;
 }
 
 /**
- * Decides what a submit gets if its id exists: the existing job if that has the same input or if the id alone names the work, and
- * otherwise a conflict. The caller and the headers count only if the job's handler has read them.
+ * Decides what a submit gets if its id exists: the existing job if that is its own and the handler would receive the same, or if
+ * the id alone names the work. Anything else is a conflict.
  */
 export class Duplicates {
-  private readonly deps: BrokerDependencies;
+  private readonly clock: Clock;
   private readonly table: JobTable;
   private readonly claims: Claims;
-  private readonly guard: JobGuard;
+  private readonly access: JobAccess;
 
-  constructor(deps: BrokerDependencies, table: JobTable, claims: Claims, guard: JobGuard) {
-    this.deps = deps;
+  constructor(clock: Clock, table: JobTable, claims: Claims, access: JobAccess) {
+    this.clock = clock;
     this.table = table;
     this.claims = claims;
-    this.guard = guard;
+    this.access = access;
   }
 
   /** Changes nothing. @throws RpcError `JOB_ID_CONFLICT` */
-  decide(
-    { job, input, isById, otherHeaders }: Duplicate,
-    attempt: ParentAttempt | undefined,
-    peer: CallPeer,
-  ): 'use' | 'replace' {
+  decide(duplicate: Duplicate, attempt: ParentAttempt | undefined, peer: CallPeer): 'use' | 'replace' {
+    const { job, input, isById, headers } = duplicate;
+    const isShared = duplicate.sharing === 'declared' && this.access.isShared(job);
+    const submitter = ownAccountOf(duplicate);
+    // Workers submit the children of all tenants, so only the roots tell those apart.
+    const isOwn = isSameAccount(job.submitter, submitter) && isSameAccount(job.account, attempt?.account ?? submitter);
+    // Without a parent, a submit that asks for the job by its id gets what `get(id)` would.
+    const isReadable = isById && attempt === undefined && this.access.mayUse(job, requesterOf(peer, headers));
+    if (!isOwn && !isShared && !isReadable) throw foreignId(job);
+    if (isById) return 'use';
+
     const record = this.claims.recordOf(job);
     const match = this.matchInput(job, record, input);
-    if (!isById && attempt !== undefined && this.isReplaceable(job, record, attempt, peer))
-      return match === 'identical' && otherHeaders === undefined ? 'use' : 'replace';
-    // First, so that the error does not confirm a guess of another caller's input.
-    if (!isById && isForAnother(record, peer, otherHeaders))
-      throw idConflict(job, 'another caller, on whom its result depends');
-    if (isSameInput(match)) return 'use';
-    const isOwn = attempt === undefined ? submitterOf(record) === nameOf(peer) : attempt.parent.children.has(job);
+    const difference = differenceInContext(duplicate, record.headers, isShared);
+    if (attempt !== undefined && this.isReplaceable(job, record, attempt))
+      return match === 'identical' && difference === undefined ? 'use' : 'replace';
+    if (match === 'different') throw idConflict(job, 'another input');
     // Job records 1 and 2 have no digest. Their submitter must still be able to repeat its submit.
-    if (isOwn && match === 'unknown') return 'use';
-    const difference = match === 'unknown' ? 'an input that is no longer known' : 'another input';
-    const isSameTenant = attempt === undefined ? isOwn : ownerOf(record) === attempt.account[0];
-    if (!isById) throw idConflict(job, difference, isSameTenant && otherHeaders === undefined);
-    // A client's own requests for the result are checked when it makes them.
-    if (attempt === undefined || isOwn || mayShareById(attempt.parent, job, record, this.deps.access)) return 'use';
-    throw idConflict(job, "another input, and may be protected from the client of the parent's root");
+    const isRepeated = attempt === undefined ? isOwn : attempt.parent.children.has(job);
+    if (match === 'unknown' && !isRepeated) throw idConflict(job, 'an input that is no longer known');
+    if (difference !== undefined) throw idConflict(job, difference);
+    return 'use';
   }
 
   /** Makes the job a child of the parent, so that it is kept for that parent and can use its slot. */
   link(duplicate: Duplicate, attempt: ParentAttempt, peer: CallPeer): void {
     const { table } = this;
-    const { job, input, isById, otherHeaders } = duplicate;
+    const { job } = duplicate;
     const { parent, link, account } = attempt;
     // Jobs in a cycle would keep each other forever.
     if (attempt.descendsFrom(job)) return;
     const record = this.claims.recordOf(job);
-    // A parent that does not know the job's input, or would take over another user's job, must not open it to its own root.
-    const isBlind =
-      table.families.isSharedBlindly(job, parent) ||
-      (otherHeaders !== undefined && isLeftover(job, record, attempt)) ||
-      (isById && !isSameInput(this.matchInput(job, record, input)));
-    if (!isBlind && job.state === 'succeeded' && isLeftover(job, record, attempt) && mayChange(job, record, peer)) {
+    if (job.state === 'succeeded' && isLeftover(job, record, attempt)) {
       table.transfer(job, record, link);
       table.families.setParent(job, parent, link);
     }
-    if (!parent.children.has(job) && mayChange(job, record, peer)) this.refreshIfStale(duplicate, record, peer);
-    if (this.needsDepth(job, record, link) && mayChange(job, record, peer)) this.deepen(job, record, attempt);
-    table.families.share(job, parent, account, isBlind);
+    if (!parent.children.has(job)) this.refreshIfStale(duplicate, record, peer);
+    if (this.needsDepth(job, record, link)) this.deepen(job, record, attempt);
+    table.families.share(job, parent, account);
     if (job.asChild !== undefined) job.asChild.isResultRead = false;
-    // A handler may use a client with its own certificate.
-    if (this.guard.missingToReadFamily(job, record, peer) !== undefined)
-      table.families.share(job, nameOf(peer), account);
   }
 
   /** A retried parent must not just meet its child's old failure. */
-  restart({ job, otherHeaders }: Duplicate, attempt: ParentAttempt, peer: CallPeer): void {
+  restart({ job }: Duplicate, attempt: ParentAttempt, peer: CallPeer): void {
     const { parent, link } = attempt;
     if (!parent.children.has(job) || !hasEnded(job.state) || job.state === 'succeeded') return;
     const record = this.table.read(job);
     // An interrupted job may be half done, or crash workers, so somebody has to check it first.
-    if (record.state === 'interrupted' || !mayChange(job, record, peer)) return;
-    if (isForAnother(record, peer, otherHeaders)) return;
+    if (record.state === 'interrupted') return;
     const changes = restartedBy(peer, record, this.wallMs(), true);
     if (record.parent !== undefined && hasParentWithId(job, record, attempt)) {
       if (!startsAgain(record, record.parent, link)) return;
-      if (this.table.families.isSharedBlindly(job, parent)) {
-        this.table.update(job, record, changes);
-        return;
-      }
       const next = record.parent.isAdopted === true ? adoption(link) : link;
       this.table.update(job, record, { ...changes, parent: next });
       this.table.families.setParent(job, parent, next);
@@ -125,19 +108,6 @@ export class Duplicates {
       this.table.update(job, record, changes);
       if (this.needsDepth(job, record, link)) this.deepen(job, record, attempt);
     }
-  }
-
-  /** A client that submits the same work as a family that is closed to it must still get the result of its submit. */
-  isNewlyShared({ job, input }: Duplicate, attempt: ParentAttempt | undefined, peer: CallPeer): boolean {
-    if (attempt !== undefined) return !attempt.parent.children.has(job);
-    if (job.asChild === undefined) return false;
-    const record = this.claims.recordOf(job);
-    const isClosed = this.guard.missingToReadFamily(job, record, peer) !== undefined;
-    return isClosed && isSameInput(this.matchInput(job, record, input));
-  }
-
-  shareWithClient(shared: readonly Duplicate[], peer: CallPeer, account: Account): void {
-    for (const { job } of shared) this.table.families.share(job, nameOf(peer), account);
   }
 
   /**
@@ -151,11 +121,11 @@ export class Duplicates {
   }
 
   /** A corrected parent may reuse the ids of the children that its deleted predecessor has left, unless they are not idempotent. */
-  private isReplaceable(job: JobEntry, record: JobRecord, attempt: ParentAttempt, peer: CallPeer): boolean {
+  private isReplaceable(job: JobEntry, record: JobRecord, attempt: ParentAttempt): boolean {
     if (!isLeftover(job, record, attempt) || !hasEnded(job.state) || isNeeded(job)) return false;
     // A removal has cancelled the job's descendants, so those that still run do so for others.
     if (this.table.children.has(job) && job.asChild?.parent?.wasRemoved !== true) return false;
-    return isSafeToRepeat(record) && mayChange(job, record, peer);
+    return isSafeToRepeat(record);
   }
 
   /** A job that is not deeper than the parent might never get the slot in which the parent waits for it. */
@@ -178,14 +148,32 @@ export class Duplicates {
   }
 
   private wallMs(): number {
-    return Math.floor(this.deps.clock.wallMs());
+    return Math.floor(this.clock.wallMs());
   }
 }
 
-/** The peer acts for the family, so only the job's own protection counts. */
-function mayChange(job: JobEntry, record: JobRecord, peer: CallPeer): boolean {
-  return job.queue.permissions.missingForChange(record, peer) === undefined;
+function isSameAccount([identity, user]: Account, [otherIdentity, otherUser]: Account): boolean {
+  return isSameIdentity(identity, otherIdentity) && user === otherUser;
 }
+
+/**
+ * What else a handler would receive from the submit than from the stored job, apart from the input. A shared job does not depend on
+ * its submitter, so the user does not count, and neither does a fairness key that is the user, as it is by default behind a gateway.
+ */
+function differenceInContext(submit: Duplicate, stored: Headers | undefined, isShared: boolean): string | undefined {
+  const keyOf = (key: string | undefined, headers: Headers | undefined): string | undefined =>
+    isShared && key === headers?.[USER_HEADER] ? undefined : key;
+  if (keyOf(submit.job.fairnessKey, stored) !== keyOf(submit.fairnessKey, submit.headers))
+    return 'another fairness key';
+  const header = Object.keys({ ...stored, ...submit.headers }).find(
+    (name) => stored?.[name] !== submit.headers?.[name] && name !== USER_HEADER && !TRACING_HEADER.test(name),
+  );
+  return header === undefined ? undefined : `another value of the header ${header}`;
+}
+
+/** These differ between two submits of the same work. */
+const TRACING_HEADER =
+  /^(traceparent|tracestate|baggage|b3|x-b3-.*|x-datadog-.*|sentry-trace|x-cloud-trace-context|(.*-)?(trace|span|request|correlation)-?id)$/i;
 
 /** The submitter of an adopted job continues to pay for it. */
 function adoption(link: StoredParent): StoredParent {

@@ -1,38 +1,25 @@
-import { CallingPeer } from '../../rpc/index.js';
-import { identityOf } from '../protocol/messages.js';
 import { abandonedAtMsOf, isInOpenFamily, isNeeded } from './child-index.js';
-import type { BrokerDependencies } from './dependencies.js';
-import type { JobGuard } from './job-guard.js';
 import type { JobEntry, JobQueue } from './job-queue.js';
 import type { JobQuota } from './job-quota.js';
 import type { JobTable } from './job-table.js';
-import { isSafeToRepeat, nameOf } from './record.js';
-import { authorsOf, type RetentionRule } from './retention.js';
+import { isSafeToRepeat } from './record.js';
 
-/** Deletes the ended jobs that exceed `keepMs` or `keepCount`, unless a parent needs them or they are protected. */
+/** Deletes the ended jobs that exceed `keepMs` or `keepCount`, unless a parent needs them. */
 export class Expiry {
-  private readonly deps: BrokerDependencies;
   private readonly table: JobTable;
-  private readonly guard: JobGuard;
   private readonly quota: JobQuota;
-  private readonly authors = new WeakMap<RetentionRule, CallingPeer[]>();
-  private readonly warned = new WeakSet<RetentionRule>();
 
-  constructor(deps: BrokerDependencies, table: JobTable, guard: JobGuard, quota: JobQuota) {
-    this.deps = deps;
+  constructor(table: JobTable, quota: JobQuota) {
     this.table = table;
-    this.guard = guard;
     this.quota = quota;
   }
 
   /** Handles one job. Returns false if none has expired. */
-  expireNext({ retention }: JobQueue, wallMs: number): boolean {
-    const expired = retention.expired(wallMs);
-    if (expired === undefined) return false;
-    const { job, position } = expired;
-    if (!this.appliesTo(job, retention.rules[position] as RetentionRule)) retention.move(job, position + 1);
-    else if (this.isKept(job)) job.queue.keepForParents(job);
-    else if (this.isNewlyAbandoned(job)) retention.move(job, position, abandonedAtMsOf(job));
+  expireNext({ retention, settings }: JobQueue, wallMs: number): boolean {
+    const job = retention.expired(wallMs, settings);
+    if (job === undefined) return false;
+    if (this.isKept(job)) job.queue.keepForParents(job);
+    else if (this.isNewlyAbandoned(job)) retention.move(job, abandonedAtMsOf(job));
     else this.table.remove(job, false);
     return true;
   }
@@ -58,24 +45,5 @@ export class Expiry {
     if (job.asChild?.isResultRead !== true || job.asChild.parents.size > 1 || job.asParent !== undefined) return false;
     const record = this.table.read(job);
     return isSafeToRepeat(record) && !this.quota.hasSpareSpace(record);
-  }
-
-  private appliesTo(job: JobEntry, rule: RetentionRule): boolean {
-    const authors =
-      this.authors.get(rule) ?? authorsOf(rule).map((author) => new CallingPeer(identityOf(author), this.deps.access));
-    this.authors.set(rule, authors);
-    return authors.every((author) => this.mayRemove(job, author, rule));
-  }
-
-  private mayRemove(job: JobEntry, author: CallingPeer, rule: RetentionRule): boolean {
-    const missing = this.guard.missingToChange(job, this.table.read(job), author);
-    if (missing !== undefined && !this.warned.has(rule)) {
-      this.warned.add(rule);
-      this.deps.logger.warn(
-        { method: job.method, job: job.id, client: nameOf(author), missing },
-        'jobs are kept beyond keepMs or keepCount, because the client that set those may not remove them: set them as an administrator',
-      );
-    }
-    return missing === undefined;
   }
 }

@@ -1,13 +1,12 @@
 import { type Clock, clusterError, LIMITS, RpcError, WorkSlices } from '../../base/index.js';
 import type { CallPeer } from '../../rpc/index.js';
-import { isPersonal } from '../protocol/caller-reads.js';
 import type { ParentRef } from '../protocol/messages.js';
 import { hasEnded } from '../protocol/status.js';
 import { lineageOf, type Parent } from './child-index.js';
 import type { Claims } from './claims.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobTable } from './job-table.js';
-import { type Account, accountOf, depthOf, type StoredParent, stampOf } from './record.js';
+import { type Account, depthOf, type StoredParent, stampOf } from './record.js';
 import type { WorkerLinks } from './worker-links.js';
 
 /** The attempt of a parent that submits children. */
@@ -62,8 +61,7 @@ export class Families {
     const retriedAtMs = restart === undefined || restart.isByParent === true ? 0 : restart.atMs;
     const requestedAtMs = Math.max(retriedAtMs, parent?.requestedAtMs ?? 0);
     const sinceMs = restart?.atMs ?? submittedAtMs;
-    const account = accountOf(claim.record);
-    const { method, id } = claim.entry;
+    const { method, id, account } = claim.entry;
     let lineage: Set<JobEntry> | undefined;
     return {
       parent: this.table.families.parentFor(claim.entry),
@@ -111,10 +109,7 @@ export class Families {
     for (const parent of child.asChild?.parents ?? []) {
       if (!cancelled.has(parent) && !isCancelled(parent)) return false;
     }
-    const record = this.claims.recordOf(child);
-    // A parent that has only waited for somebody's personal job does not own it.
-    if (record.parent?.isAdopted === true) return !isPersonal(child.queue.permissions.readsOf(record, child.state));
-    return record.parent !== undefined;
+    return this.claims.recordOf(child).parent !== undefined;
   }
 }
 

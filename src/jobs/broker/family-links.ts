@@ -1,7 +1,7 @@
 /** A job's place in its families. `ChildIndex` maintains it. */
 import { LIMITS } from '../../base/index.js';
 import type { JobState } from '../protocol/status.js';
-import type { Protection, Submission } from './record.js';
+import type { Submission } from './record.js';
 
 export interface Relative<Job extends Relative<Job>> {
   readonly state: JobState;
@@ -13,8 +13,6 @@ export class ParentLinks<Job extends Relative<Job>> {
   readonly submission: Submission;
   /** `undefined` after the job was deleted. */
   job: Job | undefined;
-  /** The job's own, and after its deletion that of its root. Unknown if no key of a deleted parent holds it. */
-  protection: Protection | undefined;
   /** Includes the jobs that it shares with other parents. */
   readonly children = new Set<Job>();
   /** The children that have not ended, or have such descendants. */
@@ -26,17 +24,16 @@ export class ParentLinks<Job extends Relative<Job>> {
   /** When the job was deleted while it or an ancestor had not succeeded, or when such an ancestor was. */
   abandonedAtMs: number | undefined;
 
-  constructor({ method, id, sequence, submittedAtMs }: Submission, job?: Job, protection?: Protection) {
+  constructor({ method, id, sequence, submittedAtMs }: Submission, job?: Job) {
     this.submission = { method, id, sequence, submittedAtMs };
     this.job = job;
-    this.protection = protection;
     this.isOpen = job !== undefined && job.state !== 'succeeded';
   }
 
   get root(): ParentLinks<Job> {
     let root: ParentLinks<Job> = this;
-    for (let left = LIMITS.jobDepthMax; left > 0 && root.job?.asChild?.protector !== undefined; left -= 1) {
-      root = root.job.asChild.protector;
+    for (let left = LIMITS.jobDepthMax; left > 0 && root.job?.asChild?.origin !== undefined; left -= 1) {
+      root = root.job.asChild.origin;
     }
     return root;
   }
@@ -57,8 +54,8 @@ export class ChildLinks<Job extends Relative<Job>> {
   /** Whether a parent has received its result from this leader, since the last submit of its id. */
   isResultRead = false;
 
-  /** The parent whose protection it has. An adopted job remains the root of its own family. */
-  get protector(): ParentLinks<Job> | undefined {
+  /** The parent that has submitted it. An adopted job remains the root of its own family. */
+  get origin(): ParentLinks<Job> | undefined {
     return this.isAdopted ? undefined : this.parent;
   }
 }

@@ -1,5 +1,4 @@
 import { type Clock, WorkSlices } from '../../base/index.js';
-import { keyOfText } from '../../metadata/index.js';
 import { fromBytes, type JobRef, toBytes } from '../protocol/messages.js';
 import type { ChildIndex, Parent } from './child-index.js';
 import { ParentLinks } from './family-links.js';
@@ -8,8 +7,6 @@ import type { Journal, Write } from './journal.js';
 import {
   type Account,
   DELETED_PARENT_PREFIX,
-  type JobRecord,
-  type Protection,
   recordKey,
   SHARE_PREFIX,
   type StoredParent,
@@ -22,21 +19,17 @@ export interface FamilyJobs {
   readonly journal: Journal;
   readonly children: ChildIndex;
   find(job: JobRef): JobEntry | undefined;
-  read(job: JobEntry): JobRecord;
   charge(job: JobEntry, account: Account, bytes: number): void;
 }
 
-/** A further parent of a job, or the name of a client that may read it. */
-export type Sharer = Parent | string;
-
 /**
- * Keeps the index of children consistent with the store. A child's record names one parent. Each sharer has a key, because
- * thousands may share one job. A deleted parent leaves a key with its protection, until its last child is deleted too.
+ * Keeps the index of children consistent with the store. A child's record names one parent. Each further parent has a key, because
+ * thousands may share one job. A deleted parent leaves a key, until its last child is deleted too.
  */
 export class FamilyStore {
   private readonly jobs: FamilyJobs;
   private readonly clock: Clock;
-  private readonly shares = new Map<JobEntry, Map<Sharer, Share>>();
+  private readonly shares = new Map<JobEntry, Map<Parent, Share>>();
 
   constructor(jobs: FamilyJobs, clock: Clock) {
     this.jobs = jobs;
@@ -48,9 +41,9 @@ export class FamilyStore {
     const { journal } = this.jobs;
     const deleted = new Map<string, Parent[]>();
     await journal.scan(DELETED_PARENT_PREFIX, ({ value }) => {
-      const { submission, protection, wasRemoved, abandonedAtMs } = fromBytes(value) as StoredDeletedParent;
+      const { submission, wasRemoved, abandonedAtMs } = fromBytes(value) as StoredDeletedParent;
       const sameId = deleted.get(recordKey(submission)) ?? [];
-      const parent = new ParentLinks<JobEntry>(submission, undefined, protection);
+      const parent = new ParentLinks<JobEntry>(submission);
       parent.wasRemoved = wasRemoved;
       parent.abandonedAtMs = abandonedAtMs;
       sameId.push(parent);
@@ -63,12 +56,16 @@ export class FamilyStore {
       if (parent !== undefined) this.setParent(child, parent, link);
       if (slices.isOver) await slices.next();
     }
+    for (const [child, { account }] of links) {
+      // A child in job record 2 does not name the submitter of its root.
+      if (account === undefined) child.account = child.asChild?.origin?.root.job?.account ?? child.account;
+    }
     for (const parent of [...deleted.values()].flat()) this.dropIfUnused(parent);
     await journal.scan(SHARE_PREFIX, ({ key, value }) => this.loadShare(key, value));
   }
 
   parentFor(job: JobEntry): Parent {
-    job.asParent ??= new ParentLinks(job, job, protectionOf(job, this.jobs.read(job)));
+    job.asParent ??= new ParentLinks(job, job);
     return job.asParent;
   }
 
@@ -83,45 +80,23 @@ export class FamilyStore {
     if (before !== undefined) this.unlink(before, job);
   }
 
-  isSharedWith(job: JobEntry, sharer: Sharer): boolean {
-    if (typeof sharer !== 'string') return sharer.children.has(job);
-    return this.shares.get(job)?.has(sharer) === true;
-  }
-
-  /** Whether a parent shares the job by its id, without knowing its input. */
-  isSharedBlindly(job: JobEntry, parent: Parent): boolean {
-    return this.shares.get(job)?.get(parent)?.isBlind === true;
-  }
-
-  /** @param account pays for the key */
-  share(job: JobEntry, sharer: Sharer, account: Account, isBlind = false): void {
-    if (this.isSharedWith(job, sharer)) return;
+  /** Gives a job a further parent. @param account pays for the key */
+  share(job: JobEntry, sharer: Parent, account: Account): void {
+    if (sharer.children.has(job)) return;
     const { method, id, sequence, submittedAtMs } = job;
-    const by = typeof sharer === 'string' ? sharer : sharer.submission;
-    const key = `${SHARE_PREFIX}${pathOf(job)}/${typeof by === 'string' ? keyOfText(by) : pathOf(by)}`;
-    const stored: StoredShare = {
-      job: { method, id, sequence, submittedAtMs },
-      by,
-      account,
-      ...(isBlind && { isBlind }),
-    };
+    const key = `${SHARE_PREFIX}${pathOf(job)}/${pathOf(sharer.submission)}`;
+    const stored: StoredShare = { job: { method, id, sequence, submittedAtMs }, by: sharer.submission, account };
     const value = toBytes(stored, 'share');
     this.jobs.journal.set([key, value]);
-    this.addShare(job, sharer, { key, account, isBlind, bytes: key.length + value.length });
+    this.addShare(job, sharer, { key, account, bytes: key.length + value.length });
   }
 
-  onUpdate(job: JobEntry, record: JobRecord): void {
-    if (job.asParent !== undefined) job.asParent.protection = protectionOf(job, record);
-    this.jobs.children.onStateChange(job);
-  }
-
-  /** What has to be committed with the deletion of a job, so that its children stay protected. */
+  /** What has to be committed with the deletion of a job, so that the next leader knows how its children lost it. */
   writesForDeletion({ asParent: parent }: JobEntry): Write[] {
     // Removing jobs is how a full store gets space, so it must need none.
     if (parent === undefined || parent.children.size === 0 || this.jobs.journal.outOfSpace !== undefined) return [];
     const stored: StoredDeletedParent = {
       submission: parent.submission,
-      protection: parent.root.protection,
       wasRemoved: parent.wasRemoved,
       abandonedAtMs: parent.abandonedAtMs,
     };
@@ -136,7 +111,6 @@ export class FamilyStore {
   }
 
   private orphanChildren(parent: Parent): void {
-    parent.protection = parent.root.protection;
     parent.job = undefined;
     this.jobs.children.setOpen(parent, false);
     for (const child of parent.children) {
@@ -162,15 +136,14 @@ export class FamilyStore {
   }
 
   private loadShare(key: string, value: Uint8Array): void {
-    const { job, by, account, isBlind = false } = fromBytes(value) as StoredShare;
+    const { job, by, account } = fromBytes(value) as StoredShare;
     const child = this.findSubmission(job);
-    const sharer = typeof by === 'string' ? by : this.findSubmission(by);
+    const sharer = typeof by === 'string' ? undefined : this.findSubmission(by);
     if (child === undefined || sharer === undefined) {
       this.jobs.journal.set([key, undefined]);
       return;
     }
-    const share = { key, account, isBlind, bytes: key.length + value.length };
-    this.addShare(child, typeof sharer === 'string' ? sharer : this.parentFor(sharer), share);
+    this.addShare(child, this.parentFor(sharer), { key, account, bytes: key.length + value.length });
   }
 
   private findSubmission(submission: Submission): JobEntry | undefined {
@@ -178,13 +151,13 @@ export class FamilyStore {
     return job !== undefined && stampOf(job) === stampOf(submission) ? job : undefined;
   }
 
-  private addShare(job: JobEntry, sharer: Sharer, share: Share): void {
+  private addShare(job: JobEntry, sharer: Parent, share: Share): void {
     this.shares.getOrInsertComputed(job, () => new Map()).set(sharer, share);
     this.jobs.charge(job, share.account, share.bytes);
-    if (typeof sharer !== 'string') this.jobs.children.link(sharer, job);
+    this.jobs.children.link(sharer, job);
   }
 
-  private deleteShare(job: JobEntry, sharer: Sharer): void {
+  private deleteShare(job: JobEntry, sharer: Parent): void {
     const shares = this.shares.get(job);
     const share = shares?.get(sharer);
     if (shares === undefined || share === undefined) return;
@@ -201,20 +174,18 @@ export const SHARE_BYTES = 300;
 interface Share {
   readonly key: string;
   readonly account: Account;
-  readonly isBlind: boolean;
   readonly bytes: number;
 }
 
 interface StoredShare {
   readonly job: Submission;
+  /** The writers of job records 3 to 5 also stored the names of clients, which grant nothing. */
   readonly by: Submission | string;
-  readonly isBlind?: true;
   readonly account: Account;
 }
 
 interface StoredDeletedParent {
   readonly submission: Submission;
-  readonly protection: Protection | undefined;
   readonly wasRemoved: boolean;
   readonly abandonedAtMs?: number | undefined;
 }
@@ -222,12 +193,6 @@ interface StoredDeletedParent {
 /** The writers of job record 2 stored no stamp, but the child of an earlier submission was started before this one existed. */
 function refersTo({ stamp, sinceMs }: StoredParent, parent: Submission): boolean {
   return stamp === undefined ? sinceMs >= parent.submittedAtMs : stamp === stampOf(parent);
-}
-
-function protectionOf({ method }: JobRef, { submitter, permissions, reads }: JobRecord): Protection {
-  // A decoded fingerprint is a view of the whole record.
-  const [role, id, fingerprint, ...rest] = submitter;
-  return { method, submitter: [role, id, Uint8Array.from(fingerprint), ...rest], permissions, reads };
 }
 
 function deletedParentKey({ submission }: Parent): string {

@@ -1,10 +1,9 @@
 import { type Deadline, DeadlineHeap, Tally, TokenBucket } from '../../base/index.js';
 import { hasEnded, JOB_PRIORITIES, type JobSettings, type JobState } from '../protocol/status.js';
 import type { ChildLinks, ParentLinks } from './family-links.js';
-import { UsualPermissions } from './job-access.js';
 import { JobCounts } from './job-counts.js';
 import { type Lane, type Position, ReadyJobs } from './ready-jobs.js';
-import { depthOf, type JobRecord, ownerOf } from './record.js';
+import { type Account, depthOf, type JobRecord, linkOf, ownAccountOf, ownerOf, type Sharing } from './record.js';
 import { Retention } from './retention.js';
 
 /** The leader's index of the jobs of one method. The records themselves stay in the store. */
@@ -16,7 +15,6 @@ export class JobQueue {
   readonly ready = new ReadyJobs<JobEntry>();
   /** The waiting jobs that have left `ready`, but have no suitable worker yet. They hold their keys. */
   readonly setAside = new Map<JobEntry, SetAsideJob>();
-  readonly permissions = new UsualPermissions();
   /** The number of jobs whose result exceeded the share of their submitter, by submitter. */
   readonly overQuota = new Tally();
   readonly counts: Record<JobState, number> = {
@@ -41,10 +39,7 @@ export class JobQueue {
   readonly bytesBySubmitter = new Tally();
   lastSequence = 0;
   hasHadSerialJobs = false;
-  readonly retention = new Retention<JobEntry>({
-    keepMs: DEFAULT_SETTINGS.keepMs,
-    keepCount: DEFAULT_SETTINGS.keepCount,
-  });
+  readonly retention = new Retention<JobEntry>();
   /** These are ordered by `JobRecord.atMs`. */
   private readonly waiting = new DeadlineHeap<JobEntry>();
   private readonly delayed = new DeadlineHeap<JobEntry>();
@@ -61,7 +56,7 @@ export class JobQueue {
 
   /** The wall-clock time at which the next job becomes due or expires. */
   get nextEventMs(): number {
-    return Math.min(this.delayed.nextMs(), this.retention.nextMs + EXPIRY_BATCH_MS);
+    return Math.min(this.delayed.nextMs(), this.retention.nextMs(this.settings) + EXPIRY_BATCH_MS);
   }
 
   /** A worker that many jobs avoid is left idle, so that it does not fail the whole backlog once. */
@@ -97,7 +92,6 @@ export class JobQueue {
     const { fairnessKey: key, filter = '', priority = 'normal', isSerial = false } = record.policy;
     entry.state = state;
     this.hasHadSerialJobs ||= isSerial;
-    this.permissions.noteReads(record);
     if (hasEnded(state)) this.retention.add(entry, atMs);
     else entry.time = this.heapOf(state)?.add(atMs, entry);
     this.count(entry, record, 1);
@@ -115,8 +109,6 @@ export class JobQueue {
     } else if (state === 'delayed' && claim !== undefined) {
       entry.isRetrying = true;
       this.ready.count(key, 'retrying', 1);
-    } else if (state === 'succeeded') {
-      this.permissions.count(record, 1);
     } else if (state === 'failed' || state === 'interrupted') {
       this.failures = [entry, ...this.failures]
         .sort((a, b) => (b.time?.deadlineMs ?? 0) - (a.time?.deadlineMs ?? 0))
@@ -130,7 +122,6 @@ export class JobQueue {
     else if (entry.time !== undefined) this.heapOf(entry.state)?.remove(entry.time);
     if (entry.position !== undefined) this.ready.remove(entry.position);
     if (this.setAside.delete(entry)) this.ready.count(entry.fairnessKey, 'running', -1);
-    if (entry.state === 'succeeded') this.permissions.count(record, -1);
     if (entry.isRetrying) this.ready.count(record.policy.fairnessKey, 'retrying', -1);
     if (this.failures.includes(entry)) this.failures = this.failures.filter((other) => other !== entry);
     this.count(entry, record, -1);
@@ -164,7 +155,7 @@ export class JobQueue {
   }
 
   release(entry: JobEntry): void {
-    if (entry.isKeptForParents) this.retention.move(entry, 0);
+    if (entry.isKeptForParents) this.retention.move(entry);
     entry.isKeptForParents = false;
   }
 
@@ -190,6 +181,10 @@ export class JobEntry {
   readonly sequence: number;
   readonly submittedAtMs: number;
   readonly fairnessKey: string | undefined;
+  readonly submitter: Account;
+  /** The submitter of its root. */
+  account: Account;
+  readonly sharing: Sharing;
   state: JobState = 'waiting';
   bytes = 0;
   time: Deadline<JobEntry> | undefined = undefined;
@@ -207,12 +202,15 @@ export class JobEntry {
   /** Whether it has expired, but a parent still needs it. */
   isKeptForParents = false;
 
-  constructor(queue: JobQueue, id: string, { sequence, submittedAtMs, policy }: JobRecord) {
+  constructor(queue: JobQueue, id: string, record: JobRecord) {
     this.queue = queue;
     this.id = id;
-    this.sequence = sequence;
-    this.submittedAtMs = submittedAtMs;
-    this.fairnessKey = policy.fairnessKey;
+    this.sequence = record.sequence;
+    this.submittedAtMs = record.submittedAtMs;
+    this.fairnessKey = record.policy.fairnessKey;
+    this.submitter = ownAccountOf(record);
+    this.account = linkOf(record)?.account ?? this.submitter;
+    this.sharing = record.sharing;
   }
 
   get method(): string {

@@ -1,5 +1,6 @@
 import { type Clock, Tally } from '../../base/index.js';
-import { fromBytes, type JobRef, type StampedRef, type Submitter, toBytes } from '../protocol/messages.js';
+import { JOB_KEYS } from '../../metadata/index.js';
+import { fromBytes, type JobRef, type StampedRef, toBytes } from '../protocol/messages.js';
 import { hasEnded, type JobSettings } from '../protocol/status.js';
 import { abandonedAtMsOf, ChildIndex, isInOpenFamily, isNeeded } from './child-index.js';
 import { FamilyStore } from './family-store.js';
@@ -15,7 +16,6 @@ import {
   linkOf,
   ownerOf,
   RECORD_PREFIX,
-  RETENTION_PREFIX,
   recordKey,
   refOf,
   SETTINGS_PREFIX,
@@ -26,7 +26,7 @@ import {
 } from './record.js';
 import { decodeRecord, encodeRecord } from './record-codec.js';
 import { RequestCopies } from './request-copies.js';
-import { haveSameLimits, type RetentionRule, rulesAfter } from './retention.js';
+import type { RetentionLimits } from './retention.js';
 
 /** All jobs. Every change goes through it, which keeps the store, the indexes and the quota consistent. */
 export class JobTable {
@@ -106,8 +106,7 @@ export class JobTable {
   }
 
   dropIfUnused(queue: JobQueue): void {
-    if (queue.entries.size > 0 || queue.ready.hasKeysInUse) return;
-    if (queue.settings !== DEFAULT_SETTINGS || queue.retention.rules.length > 1) return;
+    if (queue.entries.size > 0 || queue.ready.hasKeysInUse || queue.settings !== DEFAULT_SETTINGS) return;
     this.queues.delete(queue.method);
     this.queuesByCreator.add(queue.creator, -1);
   }
@@ -154,7 +153,7 @@ export class JobTable {
     entry.mayHaveRunSinceBackup = false;
     this.resize(entry, record, sizeOf(entry, record, encoded));
     this.reindex(entry, record);
-    this.families.onUpdate(entry, record);
+    this.children.onStateChange(entry);
     if (!isOver) return;
     this.countOverQuota(entry, record, 1);
     entry.rejectedBy = undefined;
@@ -208,15 +207,10 @@ export class JobTable {
     this.families.onDeletion(entry);
   }
 
-  /** @param author `undefined` for an administrator */
-  configure(queue: JobQueue, changes: Partial<JobSettings>, author: Submitter | undefined): void {
+  configure(queue: JobQueue, changes: Partial<JobSettings>, ...writes: Write[]): void {
     queue.configure(changes);
-    const { method, settings, retention } = queue;
-    if ('keepMs' in changes || 'keepCount' in changes) retention.setRules(rulesAfter(retention.rules, changes, author));
-    this.journal.set(
-      [SETTINGS_PREFIX + method, settings === DEFAULT_SETTINGS ? undefined : toBytes(settings, 'settings')],
-      [RETENTION_PREFIX + method, retention.rules.length === 1 ? undefined : toBytes(retention.rules, 'retention')],
-    );
+    const stored = queue.settings === DEFAULT_SETTINGS ? undefined : toBytes(queue.settings, 'settings');
+    this.journal.set([SETTINGS_PREFIX + queue.method, stored], ...writes);
     this.touched.add(queue);
   }
 
@@ -264,16 +258,14 @@ export class JobTable {
 
   private async loadSettings(): Promise<void> {
     await this.journal.scan(SETTINGS_PREFIX, ({ key, value }) => {
-      const queue = this.queueOf(key.slice(SETTINGS_PREFIX.length), '');
-      queue.configure(fromBytes(value) as JobSettings);
-      queue.retention.setRules(rulesAfter(queue.retention.rules, queue.settings, undefined));
+      this.queueOf(key.slice(SETTINGS_PREFIX.length), '').configure(fromBytes(value) as JobSettings);
     });
-    await this.journal.scan(RETENTION_PREFIX, ({ key, value }) => {
-      const { retention, settings } = this.queueOf(key.slice(RETENTION_PREFIX.length), '');
-      const rules = fromBytes(value) as [RetentionRule, ...RetentionRule[]];
-      // The writers of job record 2 changed only the settings, which leaves the rules out of date.
-      if (haveSameLimits(rules[0], settings)) retention.setRules(rules);
-      else this.journal.set([key, undefined]);
+    await this.journal.scan(RULES_PREFIX, ({ key, value }) => {
+      const queue = this.queueOf(key.slice(RULES_PREFIX.length), '');
+      const limits = [queue.settings, ...(fromBytes(value) as RetentionLimits[])];
+      const keepMs = Math.max(...limits.map((each) => each.keepMs));
+      const keepCount = Math.max(...limits.map((each) => each.keepCount));
+      this.configure(queue, { keepMs, keepCount }, [key, undefined]);
     });
   }
 
@@ -290,6 +282,12 @@ export class JobTable {
     entry.bytes = bytes;
   }
 }
+
+/**
+ * The writers of job records 3 to 5 stored several limits for a method under this prefix, because a client could shorten only the
+ * retention of the jobs that it might remove. The longest limits become the method's settings, so that no job is deleted early.
+ */
+const RULES_PREFIX = `${JOB_KEYS.from}r/`;
 
 function inputDeletion(job: JobRef, { message }: JobRecord): Write[] {
   return typeof message === 'number' ? [[inputKey(job), undefined]] : [];

@@ -1,7 +1,6 @@
 import { type Clock, KeyedSemaphore, pause, RpcError, WorkSlices, waitAtMost } from '../../base/index.js';
 import type { CallPeer } from '../../rpc/index.js';
 import {
-  type AskedWith,
   BATCH_BYTES,
   type ChildrenRequest,
   type GetRequest,
@@ -14,23 +13,14 @@ import {
   unknownJob,
   type WaitRequest,
 } from '../protocol/messages.js';
-import { ADMINISTER } from '../protocol/permissions.js';
+import { ADMINISTER, foreignJob } from '../protocol/permissions.js';
 import { hasEnded, type JobQueueStatus, type JobStatus } from '../protocol/status.js';
 import type { Claims } from './claims.js';
-import {
-  attemptsFor,
-  checkCaller,
-  demandForJob,
-  isForOtherUser,
-  mayInvestigate,
-  maySeeFilter,
-  statusFor,
-  summaryFor,
-} from './job-access.js';
-import type { JobGuard } from './job-guard.js';
+import { type JobAccess, mayInvestigate, maySeeFilter, type Requester, requesterOf } from './job-access.js';
 import type { JobEntry } from './job-queue.js';
+import { attemptsFor, statusFor, summaryFor } from './job-status.js';
 import type { JobTable } from './job-table.js';
-import { type JobRecord, nameOf, submitterOf } from './record.js';
+import { nameOf, submitterOf } from './record.js';
 import { WaitReasons, type WaitSources } from './wait-reasons.js';
 
 /** Answers the requests that change nothing. What it returns may not be committed yet. */
@@ -38,29 +28,30 @@ export class Queries {
   private readonly table: JobTable;
   private readonly claims: Claims;
   private readonly clock: Clock;
-  private readonly guard: JobGuard;
+  private readonly access: JobAccess;
   private readonly sources: WaitSources;
   private readonly scans = new KeyedSemaphore();
 
-  constructor(table: JobTable, clock: Clock, guard: JobGuard, sources: WaitSources) {
+  constructor(table: JobTable, clock: Clock, access: JobAccess, sources: WaitSources) {
     this.table = table;
     this.claims = sources.claims;
     this.sources = sources;
     this.clock = clock;
-    this.guard = guard;
+    this.access = access;
   }
 
   /** Everything that the peer may know about a job. @throws RpcError `FORBIDDEN` */
   get(request: GetRequest, peer: CallPeer): JobUpdate {
     const found = this.update(request, peer, 0);
-    demandForJob(peer, found.lacks);
+    if (found.lacks !== undefined) throw foreignJob(request.method);
     const entry = this.table.findStamped(request);
     if (entry === undefined || found.status === undefined) return found;
     const record = this.claims.recordOf(entry);
     const status = withWaitReason(found.status, entry, new WaitReasons(this.sources));
-    const update = { ...found, status, attempts: attemptsFor(peer, record) };
+    const requester = requesterOf(peer, request.askedWith);
+    const update = { ...found, status, attempts: attemptsFor(requester, entry, record) };
     if (request.withInput !== true) return update;
-    if (!mayInvestigate(record, peer)) {
+    if (!mayInvestigate(entry, requester)) {
       const message = `only ${submitterOf(record)} and administrators may read the input of this job`;
       throw RpcError.of('FORBIDDEN', message, { details: { right: ADMINISTER } });
     }
@@ -73,7 +64,9 @@ export class Queries {
   /** The reply to a change. */
   brief(ref: StampedRef, peer: CallPeer): JobUpdate {
     const entry = this.table.findStamped(ref);
-    return { at: 0, status: entry && this.summary(entry, peer, ref.askedWith) };
+    // While the change was committed, another submitter may have taken the id.
+    if (entry === undefined || !this.access.mayReach(entry, ref, peer)) return { at: 0 };
+    return { at: 0, status: this.summary(entry, requesterOf(peer, ref.askedWith)) };
   }
 
   /** A job without `seen` has news only when it has ended. */
@@ -81,6 +74,7 @@ export class Queries {
     const hasNews = (job: (typeof jobs)[number]): boolean => {
       const entry = this.table.findStamped(job);
       if (entry === undefined || hasEnded(entry.state) || !peer.may(`call:${job.method}`)) return true;
+      if (!this.access.mayReach(entry, job, peer)) return true;
       return job.seen !== undefined && (this.claims.running.get(entry)?.progress?.seen ?? job.seen) !== job.seen;
     };
     if (!jobs.some(hasNews)) {
@@ -104,21 +98,14 @@ export class Queries {
     return updates;
   }
 
-  list(
-    request: ListRequest & Pick<StampedRef, 'askedWith'>,
-    peer: CallPeer,
-    signal?: AbortSignal,
-  ): Promise<JobStatus[]> {
-    const { method, state, fairnessKey, after = 0, limit, askedWith } = request;
+  list(request: ListRequest, requester: Requester, signal?: AbortSignal): Promise<JobStatus[]> {
+    const { method, state, fairnessKey, after = 0, limit } = request;
+    const jobs = (): Iterable<JobEntry> => this.table.queues.get(method)?.entries.values() ?? [];
     const matches = (entry: JobEntry): boolean =>
-      entry.sequence > after &&
       (state === undefined || entry.state === state) &&
       (fairnessKey === undefined || entry.fairnessKey === fairnessKey);
-    return this.page(
-      { jobs: this.table.queues.get(method)?.entries.values(), matches, limit, askedWith },
-      peer,
-      signal,
-    );
+    const scan = { jobs, matches, requester, after: { method, sequence: after }, limit };
+    return this.inTurn(requester.peer, signal, () => this.page(scan));
   }
 
   /** @throws RpcError `FORBIDDEN`, `JOB_UNKNOWN` */
@@ -126,16 +113,11 @@ export class Queries {
     const { state, after, limit, askedWith } = request;
     const parent = this.table.findStamped(request);
     if (parent === undefined) throw unknownJob(request);
-    const record = this.claims.recordOf(parent);
-    demandForJob(peer, this.guard.missingToRead(parent, record, peer));
-    checkCaller(request, record, peer);
-    const matches = (entry: JobEntry): boolean =>
-      (after === undefined || compare(entry, after) > 0) && (state === undefined || entry.state === state);
-    return this.page({ jobs: parent.asParent?.children, matches, limit, askedWith }, peer, signal);
-  }
-
-  private page(scan: Scan, peer: CallPeer, signal: AbortSignal | undefined): Promise<JobStatus[]> {
-    return this.inTurn(peer, signal, () => this.scan(scan, peer));
+    this.access.demand(parent, request, peer);
+    const jobs = (): Iterable<JobEntry> => parent.asParent?.children ?? [];
+    const matches = (entry: JobEntry): boolean => state === undefined || entry.state === state;
+    const scan = { jobs, matches, requester: requesterOf(peer, askedWith), after, limit };
+    return this.inTurn(peer, signal, () => this.page(scan));
   }
 
   /** Each certificate has one scan at a time. */
@@ -151,35 +133,41 @@ export class Queries {
     });
   }
 
-  /** Visits all the jobs, and yields to the event loop on the way. */
-  private async scan(
-    { jobs = [], matches, limit = LIST_LIMIT_DEFAULT, askedWith }: Scan,
-    peer: CallPeer,
-  ): Promise<JobStatus[]> {
-    const first = (entries: JobEntry[]): JobEntry[] => entries.sort(compare).slice(0, limit);
-    let found: JobEntry[] = [];
-    let visited = 0;
-    let last: JobEntry | undefined;
-    for (const entry of jobs) {
-      if ((last === undefined || compare(entry, last) < 0) && matches(entry)) found.push(entry);
-      if (++visited % LIST_SLICE > 0) continue;
-      found = first(found);
-      last = found[limit - 1] ?? last;
-      await pause(this.clock, 0);
-    }
+  /** Only the last page is shorter than the limit, so this scans again if jobs have changed or expired meanwhile. */
+  private async page(scan: Scan): Promise<JobStatus[]> {
+    const { matches, requester, limit = LIST_LIMIT_DEFAULT } = scan;
+    const found = await this.first(scan, limit);
     const reasons = new WaitReasons(this.sources);
     const slices = new WorkSlices(this.clock);
     const page: JobStatus[] = [];
-    for (const entry of found.sort(compare)) {
-      if (page.length === limit) break;
+    for (const entry of found) {
       if (slices.isOver) await slices.next();
       if (this.table.find(entry) !== entry || !matches(entry)) continue;
-      page.push(withWaitReason(this.summary(entry, peer, askedWith, true), entry, reasons));
+      page.push(withWaitReason(this.summary(entry, requester, true), entry, reasons));
     }
-    return page;
+    if (found.length < limit || page.length === limit) return page;
+    return [...page, ...(await this.page({ ...scan, after: found.at(-1), limit: limit - page.length }))];
   }
 
-  queues(peer: CallPeer, askedWith: AskedWith, signal?: AbortSignal): Promise<JobQueueStatus[]> {
+  /** Visits all the jobs, and yields to the event loop on the way. */
+  private async first({ jobs, matches, requester, after }: Scan, count: number): Promise<JobEntry[]> {
+    let found: JobEntry[] = [];
+    let visited = 0;
+    let last: JobEntry | undefined;
+    for (const entry of jobs()) {
+      const isInRange =
+        (after === undefined || compare(entry, after) > 0) && (last === undefined || compare(entry, last) < 0);
+      if (isInRange && matches(entry) && this.access.mayUse(entry, requester)) found.push(entry);
+      if (++visited % LIST_SLICE > 0) continue;
+      found = found.sort(compare).slice(0, count);
+      last = found[count - 1] ?? last;
+      await pause(this.clock, 0);
+    }
+    return found.sort(compare).slice(0, count);
+  }
+
+  queues(requester: Requester, signal?: AbortSignal): Promise<JobQueueStatus[]> {
+    const { peer } = requester;
     return this.inTurn(peer, signal, async () => {
       const queues = [...this.table.queues.values()].filter(({ method }) => peer.may(`call:${method}`));
       const reasons = new WaitReasons(this.sources);
@@ -187,9 +175,15 @@ export class Queries {
       const statuses: JobQueueStatus[] = [];
       for (const queue of queues.sort((a, b) => (a.method < b.method ? -1 : 1))) {
         const { method, settings, counts, bytes, waitingCounts } = queue;
-        const failures = queue.failures.map((entry) => this.summary(entry, peer, askedWith));
+        const failures = queue.failures
+          .filter((entry) => this.access.mayUse(entry, requester))
+          .map((entry) => this.summary(entry, requester));
         const status = { method, ...settings, counts: { ...counts }, bytes, failures };
-        const backlog = await reasons.ofBacklog(queue, (filter) => maySeeFilter(waitingCounts, filter, peer), slices);
+        const backlog = await reasons.ofBacklog(
+          queue,
+          (filter) => maySeeFilter(waitingCounts, filter, requester),
+          slices,
+        );
         statuses.push({ ...status, backlog });
       }
       return statuses;
@@ -200,12 +194,10 @@ export class Queries {
     if (!peer.may(`call:${ref.method}`)) return { at, lacks: `call:${ref.method}` };
     const entry = this.table.findStamped(ref);
     if (entry === undefined) return { at };
+    if (!this.access.mayReach(entry, ref, peer)) return { at, lacks: ADMINISTER };
     const record = this.claims.recordOf(entry);
-    const lacks = this.guard.missingToRead(entry, record, peer);
-    if (lacks !== undefined) return { at, lacks };
-    checkCaller(ref, record, peer);
     if (isBrief && entry.state === 'succeeded') return { at, output: this.table.messageOf(entry, record) };
-    const status = this.shown(statusFor(peer, entry, record), entry, record, peer);
+    const status = statusFor(requesterOf(peer, ref.askedWith), entry, record);
     if (entry.state === 'succeeded') return { at, status, output: this.table.messageOf(entry, record) };
     const progress = this.claims.running.get(entry)?.progress;
     return { at, status, ...(progress && { output: progress.output, seen: progress.seen }) };
@@ -219,34 +211,17 @@ export class Queries {
       entry.asChild.isResultRead = entry.state === 'succeeded';
   }
 
-  private summary(
-    entry: JobEntry,
-    peer: CallPeer,
-    askedWith: AskedWith | undefined,
-    quotesOwnInput = false,
-  ): JobStatus {
-    const record = this.claims.recordOf(entry);
-    if (isForOtherUser(record, askedWith))
-      return withoutUser(summaryFor(peer, entry, { ...record, error: undefined }, undefined, false));
-    // A parent's children may have methods that the peer cannot call.
-    const call = `call:${entry.method}`;
-    const missing = peer.may(call) ? this.guard.missingToRead(entry, record, peer) : call;
-    const status = summaryFor(peer, entry, record, missing, quotesOwnInput && submitterOf(record) === nameOf(peer));
-    return this.shown(status, entry, record, peer);
-  }
-
-  /** Only those who may change a job see its user, because that rule also protects a job whose handler has not run yet. */
-  private shown(status: JobStatus, entry: JobEntry, record: JobRecord, peer: CallPeer): JobStatus {
-    const isOpen = status.user === undefined || this.guard.missingToChange(entry, record, peer) === undefined;
-    return isOpen ? status : withoutUser(status);
+  private summary(entry: JobEntry, requester: Requester, quotesOwnInput = false): JobStatus {
+    return summaryFor(requester, entry, this.claims.recordOf(entry), quotesOwnInput);
   }
 }
 
 interface Scan {
-  readonly jobs: Iterable<JobEntry> | undefined;
+  readonly jobs: () => Iterable<JobEntry>;
   readonly matches: (entry: JobEntry) => boolean;
+  readonly requester: Requester;
+  readonly after: JobPosition | undefined;
   readonly limit: number | undefined;
-  readonly askedWith: AskedWith | undefined;
 }
 
 /** The reason names the filter only if the status does. */
@@ -255,12 +230,6 @@ function withWaitReason(status: JobStatus, entry: JobEntry, reasons: WaitReasons
   if (found === undefined) return status;
   const { filter: _, ...withoutFilter } = found;
   return { ...status, waitReason: status.filter === undefined ? withoutFilter : found };
-}
-
-/** By default, a gateway's user is also the fairness key. A filter may name the user too. */
-function withoutUser(status: JobStatus): JobStatus {
-  const { user, fairnessKey, filter: _, ...rest } = status;
-  return { ...rest, user: undefined, fairnessKey: fairnessKey === user ? undefined : fairnessKey };
 }
 
 /** The order of lists. */

@@ -7,9 +7,9 @@ import { unsupportedFormat } from '../../base/index.js';
 import type { Headers } from '../../rpc/index.js';
 import { fromBytes, type JobPolicy, type Submitter, toBytes } from '../protocol/messages.js';
 import { ATTEMPT_OUTCOMES, JOB_STATES, type JobAttempt, type JobError, type JobState } from '../protocol/status.js';
-import type { JobRecord, StoredAttempt, StoredClaim, StoredParent, StoredRestart } from './record.js';
+import type { JobRecord, Sharing, StoredAttempt, StoredClaim, StoredParent, StoredRestart } from './record.js';
 
-export const RECORD_FORMAT = 5;
+export const RECORD_FORMAT = 6;
 
 export function encodeRecord(record: JobRecord): Uint8Array {
   const fields: RecordFields = [
@@ -27,7 +27,7 @@ export function encodeRecord(record: JobRecord): Uint8Array {
     record.error ?? null,
     2,
     record.attempts.length === 0 ? null : record.attempts.map(encodeAttempt),
-    record.permissions ?? null,
+    null,
     record.requestId ?? null,
     record.transactionDigest ?? null,
     record.parent ?? null,
@@ -44,12 +44,14 @@ export function encodeRecord(record: JobRecord): Uint8Array {
 
 /** Appends the formats up to the last one whose fields the record uses. */
 function appendLaterFormats(fields: RecordFields, record: JobRecord): void {
-  const { inputDigest, formerParent, trial, batchSizeMax, reads, progress } = record;
-  if ((inputDigest ?? formerParent ?? trial ?? batchSizeMax ?? reads ?? progress) !== undefined) {
+  const { inputDigest, formerParent, trial, batchSizeMax, progress, sharing } = record;
+  const usesFormat6 = sharing !== 'undeclared';
+  const usesFormat5 = usesFormat6 || progress !== undefined;
+  if (usesFormat5 || (inputDigest ?? formerParent ?? trial ?? batchSizeMax) !== undefined) {
     fields.push(3, inputDigest ?? null, formerParent ?? null, trial ?? null, batchSizeMax ?? null);
   }
-  if ((reads ?? progress) !== undefined) fields.push(4, reads ?? null);
-  if (progress !== undefined) fields.push(RECORD_FORMAT, progress);
+  if (usesFormat5) fields.push(4, null, 5, progress ?? null);
+  if (usesFormat6) fields.push(RECORD_FORMAT, sharing === 'declared');
 }
 
 /** @throws FlotillaError `FORMAT_UNSUPPORTED` */
@@ -86,6 +88,8 @@ export function decodeRecord(bytes: Uint8Array): JobRecord {
     reads,
     _format5,
     progress,
+    _format6,
+    isShared,
   ] = fromBytes(bytes) as RecordFields;
   if (format > RECORD_FORMAT) throw unsupportedFormat('a job record', format, RECORD_FORMAT);
   return {
@@ -104,9 +108,8 @@ export function decodeRecord(bytes: Uint8Array): JobRecord {
     claim: claim === null ? undefined : decodeClaim(claim),
     error: error ?? undefined,
     attempts: attempts?.map(decodeAttempt) ?? [],
-    permissions: permissions ?? undefined,
-    reads: reads ?? undefined,
-    progress,
+    sharing: decodeSharing(isShared, permissions ?? reads),
+    progress: progress ?? undefined,
     requestId: requestId ?? undefined,
     transactionDigest: transactionDigest ?? undefined,
     parent: parent ?? undefined,
@@ -117,6 +120,15 @@ export function decodeRecord(bytes: Uint8Array): JobRecord {
     batchSizeMax: batchSizeMax ?? undefined,
     isOverQuota: isOverQuota ?? false,
   };
+}
+
+/**
+ * @param dependsOn in formats 2 to 5, the permissions that the handler has checked, or what it has read about its caller. Such a
+ *   job's outcome depends on that caller, whatever its method declares later.
+ */
+function decodeSharing(isShared: boolean | undefined, dependsOn: readonly string[] | null | undefined): Sharing {
+  if (isShared === true) return 'declared';
+  return isShared === false || Array.isArray(dependsOn) ? 'never' : 'undeclared';
 }
 
 function encodeClaim({ token, link, worker, isIdempotent }: StoredClaim): ClaimFields {
@@ -177,7 +189,10 @@ type RecordFields = [
   reads?: readonly string[] | null,
   // Format 4 ends here.
   format5?: number,
-  progress?: Uint8Array,
+  progress?: Uint8Array | null,
+  // Format 5 ends here.
+  format6?: number,
+  isShared?: boolean,
 ];
 
 type ClaimFields = readonly [token: string, link: string, worker: string, isIdempotent: boolean];

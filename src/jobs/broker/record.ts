@@ -3,20 +3,19 @@
  *
  * - `jobs/leader`: the format of the keys. Each leader rewrites it, and its other writes compare its revision.
  * - `jobs/methods/METHOD`: the settings that differ from the defaults, as a message.
- * - `jobs/r/METHOD`: the rules of its retention, if a client other than an administrator has shortened it.
  * - `jobs/j/METHOD/ID`: a {@link JobRecord}; see `record-codec.ts`.
  * - `jobs/i/METHOD/ID`: a large input, so that it is not rewritten with each change of state.
  * - `jobs/s/METHOD/ID`: a record with the claim of a cancelled job, until its worker has stopped the attempt.
- * - `jobs/h/METHOD/STAMP/SHARER`: a further parent of a job, or a client that may read it; see `family-store.ts`.
+ * - `jobs/h/METHOD/STAMP/SHARER`: a further parent of a job; see `family-store.ts`.
  * - `jobs/p/METHOD/STAMP`: a deleted parent whose children are still kept.
  * - `jobs-restored`: when this cluster took over jobs from a backup, as decimal text, or 0. Backups omit it and a recovery
  *   deletes it, which is how the first leader of the new cluster recognizes either.
  */
 import type { PeerIdentity } from '../../base/index.js';
 import { JOB_KEYS, keyOfText } from '../../metadata/index.js';
-import { type Headers, USER_HEADER } from '../../rpc/index.js';
-import type { CallerReads } from '../protocol/caller-reads.js';
-import type { JobPolicy, JobRef, Submitter } from '../protocol/messages.js';
+import { type CallPeer, type Headers, USER_HEADER } from '../../rpc/index.js';
+import { type JobPolicy, type JobRef, type Submitter, toSubmitter } from '../protocol/messages.js';
+import { ADMINISTER } from '../protocol/permissions.js';
 import type { JobAttempt, JobError, JobState } from '../protocol/status.js';
 
 export interface JobRecord {
@@ -43,10 +42,7 @@ export interface JobRecord {
   error: JobError | undefined;
   /** The last attempts that have ended, oldest first. */
   attempts: readonly StoredAttempt[];
-  /** The permissions that its handler has checked, and that were granted. */
-  permissions: readonly string[] | undefined;
-  /** What its handler has read about its caller. */
-  reads?: CallerReads;
+  readonly sharing: Sharing;
   /** The latest stored message of its stream, for the next attempt. */
   progress?: Uint8Array | undefined;
   /** See `SubmitRequest.requestId`. */
@@ -66,6 +62,9 @@ export interface JobRecord {
   /** Whether its result was stored although its submitter had no space left. */
   isOverQuota: boolean;
 }
+
+/** Whether a job's method was `shared` at its submit. No declaration opens a job with `never`; see `record-codec.ts`. */
+export type Sharing = 'declared' | 'undeclared' | 'never';
 
 /** How a suspect runs next; see `suspects.ts`. */
 export interface Trial {
@@ -105,18 +104,13 @@ export interface StoredParent extends JobRef {
   readonly account?: Account | undefined;
 }
 
-/** Whose share of the quota a job uses: an identity as `ROLE:ID`, and the user if that is a gateway. */
+/** Who owns a job, and whose share of the quota it uses: an identity as `ROLE:ID`, and the user if that is a gateway. */
 export type Account = readonly [owner: string, user?: string];
 
 /** A job, as distinct from earlier and later ones with its id. */
 export interface Submission extends JobRef {
   readonly sequence: number;
   readonly submittedAtMs: number;
-}
-
-/** What decides who may read and change a job. */
-export interface Protection extends Pick<JobRecord, 'submitter' | 'permissions' | 'reads'> {
-  readonly method: string;
 }
 
 /** The last time that a job was started again after an outcome. */
@@ -132,7 +126,6 @@ export const JOBS_FORMAT = 1;
 export const SETTINGS_PREFIX = `${JOB_KEYS.from}methods/`;
 export const RECORD_PREFIX = `${JOB_KEYS.from}j/`;
 export const STOPPING_PREFIX = `${JOB_KEYS.from}s/`;
-export const RETENTION_PREFIX = `${JOB_KEYS.from}r/`;
 export const SHARE_PREFIX = `${JOB_KEYS.from}h/`;
 export const DELETED_PARENT_PREFIX = `${JOB_KEYS.from}p/`;
 /** Larger inputs have their own key. */
@@ -171,14 +164,27 @@ export function linkOf({ parent, formerParent }: Pick<JobRecord, 'parent' | 'for
   return parent ?? formerParent;
 }
 
+/** The account of the job's root. */
 export function accountOf(record: Pick<JobRecord, 'submitter' | 'headers' | 'parent' | 'formerParent'>): Account {
+  return linkOf(record)?.account ?? ownAccountOf(record);
+}
+
+/** The account of the job's own submitter. */
+export function ownAccountOf(record: Pick<JobRecord, 'submitter' | 'headers'>): Account {
   const user = record.headers?.[USER_HEADER];
-  return linkOf(record)?.account ?? (user === undefined ? [submitterOf(record)] : [submitterOf(record), user]);
+  return user === undefined ? [submitterOf(record)] : [submitterOf(record), user];
 }
 
 /** The identity of {@link accountOf}. */
 export function ownerOf(record: JobRecord): string {
   return linkOf(record)?.account?.[0] ?? submitterOf(record);
+}
+
+/** The changes that start an ended job again. Another client's request must not borrow the submitter's permissions. */
+export function restartedBy(peer: CallPeer, record: JobRecord, atMs: number, isByParent = false): Partial<JobRecord> {
+  const hasAllPermissions = submitterOf(record) === nameOf(peer) || peer.may(ADMINISTER);
+  const restart = { atMs, isByParent, by: hasAllPermissions ? undefined : toSubmitter(peer) };
+  return { state: 'waiting', atMs, failures: 0, losses: 0, workerLosses: 0, trial: undefined, restart };
 }
 
 export function isSafeToRepeat({ state, attempts }: JobRecord): boolean {

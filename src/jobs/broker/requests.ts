@@ -93,15 +93,13 @@ const error = v.object({
   failedNode: v.optional(v.custom<string>(isNodeId)),
 });
 
-const permissions = v.optional(list(text(LIMITS.jobPermissionCharsMax), LIMITS.jobPermissionsMax));
-
-const check = { token, permissions, reads: permissions, progress: v.optional(message) };
+const common = { token, progress: v.optional(message) };
 const askedWith = v.optional(v.custom(isRecord, 'must be an object'));
 
 const report = v.variant('type', [
-  v.object({ ...check, type: v.picklist(['succeeded', 'progress']), output: message }),
+  v.object({ ...common, type: v.picklist(['succeeded', 'progress']), output: message }),
   v.object({
-    ...check,
+    ...common,
     type: v.literal('failed'),
     error,
     retryable: v.boolean(),
@@ -112,7 +110,7 @@ const report = v.variant('type', [
     isShared: v.optional(v.boolean()),
     batchSize: v.optional(number(1, Number.MAX_SAFE_INTEGER, true)),
   }),
-  v.object({ ...check, type: v.picklist(['aborted', 'lost']), why: text(LIMITS.jobErrorCharsMax) }),
+  v.object({ ...common, type: v.picklist(['aborted', 'lost']), why: text(LIMITS.jobErrorCharsMax) }),
   v.object({ token, type: v.picklist(['busy', 'declined']), owner: v.optional(token) }),
 ]);
 
@@ -128,8 +126,8 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
     requestId: v.optional(count),
     sending: v.optional(sending),
     parent: v.optional(v.object({ method, id, token })),
-    withStamps: v.boolean(),
     matchBy: v.optional(v.picklist(['input', 'id'])),
+    isShared: v.optional(v.boolean()),
   }),
   stage: v.object({
     method,
@@ -145,7 +143,7 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
       LIMITS.jobsPerRequestMax,
     ),
   }),
-  get: v.object({ method, id, stamp: v.optional(token), askedWith, withInput: v.optional(v.boolean()) }),
+  get: v.object({ method, id, stamp: v.optional(token), withInput: v.optional(v.boolean()) }),
   list: v.object({
     method,
     state: v.optional(v.picklist(JOB_STATES)),
@@ -157,7 +155,6 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
     method,
     id,
     stamp: v.optional(token),
-    askedWith,
     state: v.optional(v.picklist(JOB_STATES)),
     after: v.optional(v.object({ method, sequence: count })),
     limit: v.optional(number(1, LIMITS.jobsPerRequestMax, true)),
@@ -166,7 +163,6 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
     method,
     id,
     stamp: v.optional(token),
-    askedWith,
     action: v.picklist(['cancel', 'retry', 'remove']),
     atMs: v.optional(count),
     requestId: v.optional(count),
@@ -209,7 +205,6 @@ const SCHEMAS: Record<JobOperation, v.GenericSchema> = {
     instance: token,
     sequence: count,
     reports: list(report, LIMITS.jobsPerRequestMax),
-    checks: list(v.object(check), LIMITS.jobsPerRequestMax),
     ready: list(method, LIMITS.jobMethodsMax),
   }),
 };

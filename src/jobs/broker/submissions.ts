@@ -2,9 +2,7 @@ import { createHash } from 'node:crypto';
 import { LIMITS, RpcError } from '../../base/index.js';
 import { CHAIN_HEADER, parseFilter } from '../../client/index.js';
 import type { CallPeer, Headers } from '../../rpc/index.js';
-import { JOB_HEADER } from '../protocol/job-header.js';
 import {
-  type AskedWith,
   idConflict,
   type JobRef,
   type JobSubmission,
@@ -18,23 +16,13 @@ import type { Duplicate, Duplicates } from './duplicates.js';
 import { type Families, isCancelled, type ParentAttempt } from './families.js';
 import { SHARE_BYTES } from './family-store.js';
 import { compareInputs } from './input-digest.js';
-import { otherHeaders } from './job-access.js';
 import type { JobEntry, JobQueue } from './job-queue.js';
 import type { JobQuota } from './job-quota.js';
 import type { JobTable } from './job-table.js';
 import { stepOf, type Write } from './journal.js';
-import {
-  accountOf,
-  INLINE_BYTES_MAX,
-  inputKey,
-  type JobRecord,
-  nameOf,
-  recordKey,
-  sizeOf,
-  stampOf,
-  submitterOf,
-} from './record.js';
+import { accountOf, INLINE_BYTES_MAX, inputKey, type JobRecord, nameOf, recordKey, sizeOf, stampOf } from './record.js';
 import { encodeRecord } from './record-codec.js';
+import type { ServedMethods } from './served-methods.js';
 import { StagedJobs } from './staged-jobs.js';
 
 /** Admits new jobs within the quota, and stores them. */
@@ -47,14 +35,23 @@ export class Submissions {
   private readonly quota: JobQuota;
   private readonly families: Families;
   private readonly duplicates: Duplicates;
+  private readonly methods: ServedMethods;
 
-  constructor(deps: BrokerDependencies, table: JobTable, quota: JobQuota, families: Families, duplicates: Duplicates) {
+  constructor(
+    deps: BrokerDependencies,
+    table: JobTable,
+    quota: JobQuota,
+    families: Families,
+    duplicates: Duplicates,
+    methods: ServedMethods,
+  ) {
     this.staged = new StagedJobs(deps.clock, quota);
     this.quota = quota;
     this.deps = deps;
     this.table = table;
     this.families = families;
     this.duplicates = duplicates;
+    this.methods = methods;
   }
 
   /** The caller waits for the journal. @throws RpcError `JOBS_FULL`, `JOB_ID_CONFLICT`, `JOB_CONDITION_FAILED` */
@@ -75,14 +72,13 @@ export class Submissions {
     const { areNew, fresh, existing, replaced } = sorted;
     if (transaction !== undefined && request.matchBy !== 'id' && !areNew.includes(true))
       this.checkSkippedTransaction(existing, origin);
-    const shared = existing.filter((each) => duplicates.isNewlyShared(each, attempt, peer));
+    const shared = existing.filter(({ job }) => attempt?.parent.children.has(job) === false);
     const bytes = fresh.reduce((sum, job) => sum + sizeOf(job, job.record, job.encoded), shared.length * SHARE_BYTES);
     if (bytes > 0) this.quota.checkSubmit(account, bytes, attempt !== undefined);
     if (fresh.length > 0) checkFilters(queue, jobs);
 
     // Before the transaction, so that these jobs do not expire during its commit.
-    if (attempt === undefined) duplicates.shareWithClient(shared, peer, account);
-    else {
+    if (attempt !== undefined) {
       for (const { job } of replaced) table.remove(job, job.asChild?.parent?.wasRemoved === true);
       for (const each of existing) duplicates.link(each, attempt, peer);
     }
@@ -92,8 +88,7 @@ export class Submissions {
     else if (!isRepeated) await this.commitWith(transaction, fresh, bytes, peer, attempt);
 
     if (attempt !== undefined) await this.continueFamily(attempt, existing, peer);
-    if (!request.withStamps) return areNew;
-    return { areNew, stamps: stampsOf(jobs, sorted), otherHeaders: otherHeadersOf(jobs, existing) };
+    return { areNew, stamps: stampsOf(jobs, sorted) };
   }
 
   /** @throws RpcError `JOBS_FULL` if the method is new and the peer has its share of the methods */
@@ -120,15 +115,16 @@ export class Submissions {
   }
 
   private originOf(
-    { requestId, transaction }: SubmitRequest,
+    { method, requestId, transaction, isShared }: SubmitRequest,
     peer: CallPeer,
     headers: Headers,
     attempt: ParentAttempt | undefined,
   ): Origin {
-    const { [CHAIN_HEADER]: _chain, [JOB_HEADER]: _job, ...kept } = headers;
+    const { [CHAIN_HEADER]: _chain, ...kept } = headers;
     return {
       submitter: toSubmitter(peer),
       headers: Object.keys(kept).length === 0 ? undefined : kept,
+      sharing: (this.methods.isShared(method) ?? isShared) ? 'declared' : 'undeclared',
       requestId,
       transactionDigest: transaction && createHash('sha256').update(transaction).digest().readUInt32BE(),
       parent: attempt?.link,
@@ -145,25 +141,25 @@ export class Submissions {
     peer: CallPeer,
   ): SortedJobs {
     const sorted: SortedJobs = { areNew: [], fresh: [], existing: [], replaced: [] };
-    const inputs = new Map<string, Uint8Array>();
+    const firsts = new Map<string, JobSubmission>();
     const isById = matchBy === 'id';
-    const isActor = jobs.some(({ actorKey }) => actorKey !== undefined) && this.isActor(queue);
-    for (const submission of jobs) {
-      const { id, input } = submission;
-      const first = inputs.get(id);
+    const isActor = jobs.some(({ actorKey }) => actorKey !== undefined) && this.methods.isActor(queue);
+    for (const submission of isActor ? jobs.map(withActorKey) : jobs) {
+      const { id, input, fairnessKey } = submission;
+      const first = firsts.get(id);
       if (first !== undefined) {
-        if (!isById && compareInputs(first, input) === 'different')
-          throw idConflict({ method, id }, 'another input in the same submit', true);
+        if (!isById && (compareInputs(first.input, input) === 'different' || first.fairnessKey !== fairnessKey))
+          throw idConflict({ method, id }, 'another input or fairness key in the same submit');
         sorted.areNew.push(false);
         continue;
       }
-      inputs.set(id, input);
+      firsts.set(id, submission);
       const job = queue.entries.get(id);
       if (job === undefined && this.table.copies.wasRemoved({ method, id }, requestId)) {
         sorted.areNew.push(true);
         continue;
       }
-      const duplicate = job && { job, input, isById, otherHeaders: otherHeaders(this.table.read(job), origin.headers) };
+      const duplicate = job && { ...origin, job, input, fairnessKey, isById };
       if (duplicate !== undefined && this.duplicates.decide(duplicate, attempt, peer) === 'use') {
         sorted.areNew.push(this.isFromSameRequest(duplicate.job, origin));
         sorted.existing.push(duplicate);
@@ -171,16 +167,9 @@ export class Submissions {
       }
       if (duplicate !== undefined) sorted.replaced.push(duplicate);
       sorted.areNew.push(true);
-      sorted.fresh.push(this.prepare(queue, submission, origin, isActor));
+      sorted.fresh.push(this.prepare(queue, submission, origin));
     }
     return sorted;
-  }
-
-  /** Whether a method is an actor's, according to its workers. While it has none, its earlier jobs decide. */
-  private isActor({ method, hasHadSerialJobs }: JobQueue): boolean {
-    const { workers } = this.deps.registry.snapshot();
-    const served = workers.flatMap(({ methods }) => methods.find(({ name }) => name === method) ?? []);
-    return served.length === 0 ? hasHadSerialJobs : served.some(({ isActor }) => isActor);
   }
 
   private isFromSameRequest(job: JobEntry, { requestId }: Origin): boolean {
@@ -209,14 +198,11 @@ export class Submissions {
   private checkSkippedTransaction(existing: readonly Duplicate[], origin: Origin): void {
     const [first] = existing;
     const wasApplied = existing.some(({ job }) => this.table.read(job).transactionDigest === origin.transactionDigest);
-    if (first === undefined || wasApplied) return;
-    const isOwn = submitterOf(this.table.read(first.job)) === submitterOf(origin) && first.otherHeaders === undefined;
-    throw idConflict(first.job, 'another transaction, or none', isOwn);
+    if (first !== undefined && !wasApplied) throw idConflict(first.job, 'another transaction, or none');
   }
 
-  private prepare(queue: JobQueue, job: JobSubmission, origin: Origin, isActor: boolean): NewJob {
-    const { id, input, delayMs = 0, startAtMs = 0, actorKey, ...policy } = job;
-    if (isActor && actorKey !== undefined) Object.assign(policy, { fairnessKey: actorKey, isSerial: true });
+  private prepare(queue: JobQueue, job: JobSubmission, origin: Origin): NewJob {
+    const { id, input, delayMs = 0, startAtMs = 0, actorKey: _, ...policy } = job;
     const ref = { method: queue.method, id };
     const submittedAtMs = Math.floor(this.deps.clock.wallMs());
     const atMs = Math.ceil(Math.max(submittedAtMs + delayMs, startAtMs));
@@ -236,7 +222,7 @@ export class Submissions {
       claim: undefined,
       error: undefined,
       attempts: [],
-      permissions: undefined,
+      sharing: origin.sharing,
       requestId: origin.requestId,
       transactionDigest: origin.transactionDigest,
       parent: origin.parent,
@@ -287,7 +273,10 @@ export class Submissions {
 }
 
 /** What the jobs of one request have in common. */
-type Origin = Pick<JobRecord, 'submitter' | 'headers' | 'requestId' | 'transactionDigest' | 'parent' | 'formerParent'>;
+type Origin = Pick<
+  JobRecord,
+  'submitter' | 'headers' | 'sharing' | 'requestId' | 'transactionDigest' | 'parent' | 'formerParent'
+>;
 
 interface SortedJobs {
   /** For each job of the request. One that an earlier copy of the same request has stored counts as new. */
@@ -311,13 +300,8 @@ function stampsOf(jobs: readonly JobSubmission[], { fresh, existing }: SortedJob
   return jobs.map(({ id }) => stamps.get(id) ?? '');
 }
 
-function otherHeadersOf(
-  jobs: readonly JobSubmission[],
-  existing: readonly Duplicate[],
-): (AskedWith | null)[] | undefined {
-  if (existing.every(({ otherHeaders }) => otherHeaders === undefined)) return undefined;
-  const byId = new Map(existing.map(({ job, otherHeaders }) => [job.id, otherHeaders]));
-  return jobs.map(({ id }) => byId.get(id) ?? null);
+function withActorKey(job: JobSubmission): JobSubmission {
+  return job.actorKey === undefined ? job : { ...job, fairnessKey: job.actorKey, isSerial: true };
 }
 
 function checkFilters({ filters, method }: JobQueue, jobs: readonly JobSubmission[]): void {

@@ -1,24 +1,20 @@
 import { waitAtMost } from '../../base/index.js';
 import type { CallPeer } from '../../rpc/index.js';
-import { withReads } from '../protocol/caller-reads.js';
 import {
   type FinalReport,
   HOLD_MS,
   LEASE_MS_DEFAULT,
-  type ReportBase,
   type ReportReply,
   type ReportRequest,
   type TakeReply,
   type TakeRequest,
 } from '../protocol/messages.js';
-import { withPermissions } from '../protocol/permissions.js';
 import type { Claims } from './claims.js';
 import type { BrokerDependencies } from './dependencies.js';
 import { withFailedChild } from './failed-child.js';
 import type { JobQuota } from './job-quota.js';
 import type { JobTable } from './job-table.js';
 import { errorOf } from './outcomes.js';
-import type { JobRecord } from './record.js';
 import { judgeCrash, type Verdict } from './suspects.js';
 import type { Claim, WorkerLink } from './worker-link.js';
 import type { WorkerLinks } from './worker-links.js';
@@ -80,7 +76,7 @@ export class WorkerRequests {
   }
 
   async report(request: ReportRequest, peer: CallPeer): Promise<ReportReply> {
-    const { instance, sequence, reports, checks, ready } = request;
+    const { instance, sequence, reports, ready } = request;
     const { journal } = this.table;
     const link = this.links.byName.get(`${peer.id} ${instance}`);
     link?.polls.onReport(this.deps.clock.nowMs());
@@ -92,12 +88,10 @@ export class WorkerRequests {
         knowsAll = false;
         continue;
       }
-      protect(claim.record, report);
       if (report.type === 'progress') this.onProgress(claim, report.output, sequence);
       else if (this.claims.isCurrent(claim) && !this.quota.allowsOutcomes()) postponed.push(report.token);
       else this.onEnd(claim, report);
     }
-    for (const check of checks) this.storeCheck(link?.claims.get(check.token), check);
     for (const method of ready) {
       if (link?.onReady(method)) this.claims.offer(link, method);
     }
@@ -166,14 +160,6 @@ export class WorkerRequests {
     return running.filter((token) => !this.claims.isCurrent(link.claims.get(token)));
   }
 
-  /** It protects the job while it runs, and also if its worker is lost. */
-  private storeCheck(claim: Claim | undefined, check: ReportBase): void {
-    if (claim === undefined || !this.claims.isCurrent(claim)) return;
-    const { entry, record } = claim;
-    protect(record, check);
-    if (this.quota.allowsOutcomes()) this.table.update(entry, record, {});
-  }
-
   private onProgress(claim: Claim, output: Uint8Array, sequence: number): void {
     if (sequence < (claim.progress?.sequence ?? 0)) return;
     claim.progress = { output, sequence, seen: this.links.uniqueName() };
@@ -214,11 +200,6 @@ export class WorkerRequests {
       } else this.claims.end(claim, { type: 'undelivered' });
     }
   }
-}
-
-function protect(record: JobRecord, { permissions, reads }: ReportBase): void {
-  if (permissions !== undefined) record.permissions = withPermissions(record.permissions, permissions);
-  record.reads = withReads(record.reads, reads);
 }
 
 /** Covers the delay of the last reply, and the interval at which a worker checks its claims. */

@@ -26,9 +26,7 @@ export const JobService = defineService('flotilla.jobs', {
   list: ofUsers<ListRequest, readonly JobStatus[]>(),
   children: ofUsers<ChildrenRequest, readonly JobStatus[]>(),
   change: ofUsers<ChangeRequest, JobUpdate>({ requestId: 'generated' }),
-  configure: ofUsers<RequestCopy & { readonly method: string; readonly settings: Partial<JobSettings> }, JobSettings>({
-    requestId: 'generated',
-  }),
+  configure: ofUsers<ConfigureRequest, JobSettings>({ requestId: 'generated' }),
   queues: ofUsers<object, readonly JobQueueStatus[]>(),
   take: ofWorkers<TakeRequest, TakeReply>({ isLongPoll: true }),
   report: ofWorkers<ReportRequest, ReportReply>(),
@@ -71,13 +69,11 @@ export interface JobRef {
 }
 
 export interface StampedRef extends JobRef {
-  /** Limits the request to one submission with this id. */
+  /** Limits the request to one submission with this id. Only the reply to a submit has it. */
   readonly stamp?: string | undefined;
-  /** Who asks, within one client: the values of headers, or `null` for those in which its submit differs from the job. */
-  readonly askedWith?: AskedWith | undefined;
+  /** The headers of the request. The jobs of one `wait` have their own, because they may come from different handlers. */
+  readonly askedWith?: Headers | undefined;
 }
-
-export type AskedWith = Readonly<Record<string, string | null>>;
 
 export interface RequestCopy {
   /** A random number that all copies share. It also keeps a repeated submit from being reported as its own duplicate. */
@@ -100,10 +96,10 @@ export interface SubmitRequest extends RequestCopy {
   /** An encoded request with a transaction of the key-value store. */
   readonly transaction?: Uint8Array | undefined;
   readonly parent?: ParentRef | undefined;
-  /** Whether the reply may be an object. A leader rejects a request without this field, whose client cannot read stamps. */
-  readonly withStamps: boolean;
   /** See `SubmitOptions`. */
   readonly matchBy?: 'input' | 'id' | undefined;
+  /** The option `shared` in the submitter's definition of the method. It applies while no worker serves the method. */
+  readonly isShared?: boolean | undefined;
 }
 
 /** A submit whose jobs have been staged. */
@@ -123,15 +119,11 @@ export interface StageRequest extends RequestCopy {
   readonly jobs: readonly JobSubmission[];
 }
 
-/** Says whether each job is new. A leader may send stamps only to a parent, and report a child's conflict as `null`. */
-export type SubmitReply =
-  | readonly boolean[]
-  | {
-      readonly areNew: readonly boolean[];
-      readonly stamps: readonly (string | null)[];
-      /** For each duplicate that differs from its job in headers, what its requests have to send as `askedWith`. */
-      readonly otherHeaders?: readonly (AskedWith | null)[] | undefined;
-    };
+/** For each job of the request. */
+export interface SubmitReply {
+  readonly areNew: readonly boolean[];
+  readonly stamps: readonly string[];
+}
 
 /** The attempt that submits children. */
 export interface ParentRef extends JobRef {
@@ -153,6 +145,11 @@ export interface ChangeRequest extends StampedRef, RequestCopy {
   readonly action: 'cancel' | 'retry' | 'remove';
   /** That of the status on which the caller has decided to retry. */
   readonly atMs?: number | undefined;
+}
+
+export interface ConfigureRequest extends RequestCopy {
+  readonly method: string;
+  readonly settings: Partial<JobSettings>;
 }
 
 /** How a job runs; see `JobOptions`. */
@@ -252,8 +249,6 @@ export interface TakeReply {
 }
 
 export interface AttemptOrder extends JobRef {
-  /** Distinguishes the job from earlier and later ones with its id. */
-  readonly stamp?: string | undefined;
   /** Identifies the claim. */
   readonly token: string;
   readonly attempt: number;
@@ -295,8 +290,6 @@ export interface ReportRequest {
   /** Grows with each request, so that the leader can ignore the progress in a late copy. */
   readonly sequence: number;
   readonly reports: readonly AttemptReport[];
-  /** The running attempts whose handlers have checked further permissions. */
-  readonly checks: readonly ReportBase[];
   /** Methods that were `busy` and have a slot again. */
   readonly ready: readonly string[];
 }
@@ -310,10 +303,6 @@ export type AttemptReport = FinalReport | (ReportBase & { readonly type: 'progre
 
 export interface ReportBase {
   readonly token: string;
-  /** The permissions that the handler has checked so far, and that were granted. */
-  readonly permissions?: readonly string[] | undefined;
-  /** What the handler has read about its caller so far; see `caller-reads.ts`. */
-  readonly reads?: readonly string[] | undefined;
   /** In the final report of a stream that has not succeeded: its last message, whose own report may not have been sent. */
   readonly progress?: Uint8Array | undefined;
 }
@@ -374,17 +363,20 @@ export function unknownJob({ method, id }: JobRef): RpcError {
   );
 }
 
-/**
- * @param difference what the existing job has. It must not describe that job's input, which may be another client's.
- * @param isOwn whether the job is the caller's. Nobody is advised to remove another's job, or to take its result.
- */
-export function idConflict({ method, id }: JobRef, difference: string, isOwn = false): RpcError {
-  const remedy = isOwn
-    ? "use another id, remove that job, or set matchBy: 'id' if the id alone names the work"
-    : 'use another id, such as one that begins with the tenant or user';
+/** @param difference what the caller's existing job has. It must not describe that job's input. */
+export function idConflict({ method, id }: JobRef, difference: string): RpcError {
+  const remedy = "use another id, remove that job, or set matchBy: 'id' if the id alone names the work";
   return RpcError.of('JOB_ID_CONFLICT', `the job ${JSON.stringify(id)} of ${method} has ${difference}: ${remedy}`, {
     details: { id },
   });
+}
+
+/** Unlike {@link idConflict}, it advises nobody to remove another's job, and confirms no guess of its input. */
+export function foreignId({ method, id }: JobRef): RpcError {
+  const problem = `the job ${JSON.stringify(id)} of ${method} belongs to another submitter`;
+  const remedy =
+    'begin the id with the tenant or user, or declare the method with shared: true if its jobs are the same for everyone';
+  return RpcError.of('JOB_ID_CONFLICT', `${problem}: ${remedy}`, { details: { id } });
 }
 
 /** Truncates text, and keeps it well-formed. */

@@ -1,16 +1,11 @@
-import { LIMITS } from '../../base/index.js';
+import { operationError, type RpcError } from '../../base/index.js';
 
 export const ADMINISTER = 'administer';
-/** Replaces permissions that are too many or too long to store. Only the submitter and administrators then see the job. */
-export const UNLISTED_PERMISSIONS = '';
 
-/** Adds to the permissions that a job's handler has checked. */
-export function withPermissions(before: readonly string[] = [], added: readonly string[]): readonly string[] {
-  const all = [...new Set([...before, ...added])];
-  const fits =
-    all.length <= LIMITS.jobPermissionsMax && all.every(({ length }) => length <= LIMITS.jobPermissionCharsMax);
-  return fits ? all : [UNLISTED_PERMISSIONS];
+/** The error for another submitter's job. It does not advise granting `administer`, which would open every job. */
+export function foreignJob(method: string): RpcError {
+  const remedy = `use its submitter's certificate and user, or declare ${method} with shared: true if its jobs are the same for everyone`;
+  return operationError('FORBIDDEN', `the job belongs to another submitter: ${remedy}`, {
+    details: { right: ADMINISTER },
+  });
 }
-
-/** Explains why a job requires {@link ADMINISTER}. */
-export const PERSONAL_JOB = 'the job is personal, because its handler looks at its caller';

@@ -11,21 +11,17 @@ import {
 } from '../../base/index.js';
 import type { ClusterClient } from '../../client/index.js';
 import {
-  ALL_HEADERS,
-  IDENTITY,
+  CallingPeer,
   isRedirect,
-  JOB_PROGRESS,
+  JOB_ATTEMPT,
   type LocalCall,
   type LocalCalls,
   type LocalReceiver,
   type LocalRequest,
   lastDecoded,
-  mayNameCaller,
   redirectTarget,
   unreadyReasonOf,
 } from '../../rpc/index.js';
-import { type CallerReads, DENIAL, withReads } from '../protocol/caller-reads.js';
-import { formatJobHeader, JOB_HEADER } from '../protocol/job-header.js';
 import {
   ATTEMPTS_DEFAULT,
   type AttemptOrder,
@@ -34,13 +30,13 @@ import {
   type FinalReport,
   fromBytes,
   identityOf,
-  type ReportBase,
   type Submitter,
   toBytes,
 } from '../protocol/messages.js';
+import type { RunningAttempt } from '../protocol/running-attempt.js';
 import { withoutInput } from '../protocol/status.js';
 import { failureReport, unstartedReport } from './failure-report.js';
-import { JobPeer } from './job-peer.js';
+import { RestartedPeer } from './restarted-peer.js';
 
 /** What the runner uses of its worker. */
 export interface RunnerDependencies {
@@ -56,7 +52,6 @@ export interface RunnerDependencies {
 /** Receives the news of an attempt that is still running. */
 export interface AttemptListener {
   send(progress: AttemptReport): void;
-  sendCheck(check: ReportBase): void;
 }
 
 /** One attempt of a job on this worker: an ordinary call, made in the name of the job's submitter. */
@@ -68,8 +63,6 @@ export class Attempt {
   private readonly deps: RunnerDependencies;
   private readonly report = Promise.withResolvers<FinalReport>();
   private readonly waitsForSlot: boolean;
-  private peer: JobPeer | undefined;
-  private reads: CallerReads;
   /** The latest message of the handler's stream. */
   private progress: Uint8Array | undefined;
   private call: LocalCall | undefined;
@@ -102,15 +95,14 @@ export class Attempt {
       const fields = { method, job, attempt, error: cause ?? message, ...loggedFailureOf(report.error) };
       this.deps.logger.warn(fields, 'an attempt of a job failed');
     }
-    const check = this.check();
-    const progress = report.type === 'succeeded' ? undefined : this.progress;
-    return (check.permissions ?? check.reads ?? progress) === undefined ? report : { ...report, ...check, progress };
+    const { progress } = this;
+    return report.type === 'succeeded' || progress === undefined ? report : { ...report, progress };
   }
 
   /** Reports the latest message of a running stream, if there is one. */
   sendProgress(listener: AttemptListener): void {
     const { progress: output } = this;
-    if (output !== undefined && !this.isEnding) listener.send({ ...this.check(), type: 'progress', output });
+    if (output !== undefined && !this.isEnding) listener.send({ token: this.order.token, type: 'progress', output });
   }
 
   /** Aborts the handler's signal. The attempt ends when the handler does, or is abandoned after `graceMs`. */
@@ -134,21 +126,6 @@ export class Attempt {
     this.endWait?.();
   }
 
-  /** What protects the job so far. Each output is reported together with it. */
-  private check(): ReportBase {
-    const reads = this.peer?.wasDenied === true ? withReads(this.reads, [DENIAL]) : this.reads;
-    return { token: this.order.token, permissions: this.peer?.granted, reads };
-  }
-
-  /** An absent header tells the handler nothing about this caller, but the result may be wrong for one who sends it. */
-  private onRead(name: string, onCheck: () => void): void {
-    const sent = Object.keys(this.order.headers ?? {}).filter(mayNameCaller);
-    const isOwn = name === IDENTITY || sent.some((each) => name === each || name === ALL_HEADERS);
-    const before = this.reads;
-    this.reads = withReads(before, isOwn ? [IDENTITY, name] : [name]);
-    if (isOwn && this.reads !== before) onCheck();
-  }
-
   private abandon(reason: RpcError, graceMs: number): void {
     this.report.resolve(this.reportOf(reason));
     // At a shutdown nothing needs the slot, and the drain still waits for the handler.
@@ -164,7 +141,7 @@ export class Attempt {
   /** The result of a stream is its last message, which an earlier attempt may have sent. */
   private async execute(listener: AttemptListener): Promise<Uint8Array> {
     const { calls, clock } = this.deps;
-    const request = this.request(() => listener.sendCheck(this.check()));
+    const request = this.request();
     let last = this.order.progress;
     const receive: LocalReceiver = (message, isOfStream) => {
       last = encodeOutput(message);
@@ -193,24 +170,25 @@ export class Attempt {
   }
 
   /** @throws RpcError `MESSAGE_UNDECODABLE` */
-  private request(onCheck: () => void): LocalRequest {
+  private request(): LocalRequest {
     const { calls } = this.deps;
-    const { method, id, stamp, token, attempt, input, policy, submitter, restartedBy } = this.order;
+    const { method, id, token, attempt, input, policy, submitter, restartedBy } = this.order;
     const { fairnessKey, timeoutMs = 0, attempts = ATTEMPTS_DEFAULT } = policy;
-    const restarter = restartedBy && identityOf(restartedBy);
-    this.peer = new JobPeer(identityOf(submitter), restarter, calls.access, onCheck);
+    const peer =
+      restartedBy === undefined
+        ? new CallingPeer(identityOf(submitter), calls.access)
+        : new RestartedPeer(identityOf(submitter), identityOf(restartedBy), calls.access);
     const isLastAttempt = attempt >= attempts || !calls.isIdempotent(method);
-    const header = formatJobHeader({ id, attempt, isLastAttempt, token, method, stamp });
-    const progress = this.order.progress && { [JOB_PROGRESS]: Buffer.from(this.order.progress).toString('base64') };
+    const progress = this.order.progress && Buffer.from(this.order.progress).toString('base64');
+    const running: RunningAttempt = { method, id, token, attempt, isLastAttempt, progress };
     return {
       method,
       input: fromBytes(input),
       heapBytes: lastDecoded.heapBytes,
-      peer: this.peer,
+      peer,
       certificateError: () =>
         this.withdrawal ?? this.denialOf(restartedBy, 'retried') ?? this.denialOf(submitter, 'submitted'),
-      headers: Object.assign({ [JOB_HEADER]: header }, this.order.headers, progress),
-      onRead: (name) => this.onRead(name, onCheck),
+      headers: Object.assign({ [JOB_ATTEMPT]: JSON.stringify(running) }, this.order.headers),
       fairnessKey,
       timeoutMs,
       isChild: this.order.isChild === true,

@@ -1,12 +1,5 @@
 import { LIMITS, linkSignals, messageOf, pause, REASONS, RpcError, type RpcReason } from '../../base/index.js';
-import {
-  type AttemptReport,
-  BATCH_BYTES,
-  clip,
-  JobService,
-  type ReportBase,
-  type ReportReply,
-} from '../protocol/messages.js';
+import { type AttemptReport, BATCH_BYTES, clip, JobService, type ReportReply } from '../protocol/messages.js';
 import type { Attempt, AttemptListener, RunnerDependencies } from './attempt.js';
 
 /** Sends the reports of a worker's attempts to the leader in batches, and repeats each one until it is acknowledged. */
@@ -16,7 +9,6 @@ export class Reporter implements AttemptListener {
   private readonly onAcknowledged: (token: string) => void;
   /** The latest unacknowledged report of each attempt, by token. */
   private readonly reports = new Map<string, AttemptReport>();
-  private readonly checks = new Map<string, ReportBase>();
   private readonly ready = new Set<string>();
   /** The tokens of the attempts that were unacknowledged when the worker left a history. */
   private readonly orphans = new Set<string>();
@@ -52,13 +44,6 @@ export class Reporter implements AttemptListener {
 
   send(report: AttemptReport): void {
     this.reports.set(report.token, this.orphans.has(report.token) ? orphanReport(report.token) : report);
-    // A final report includes the check.
-    if (report.type !== 'progress') this.checks.delete(report.token);
-    if (!this.isReporting) void this.reportAll();
-  }
-
-  sendCheck(check: ReportBase): void {
-    this.checks.set(check.token, check);
     if (!this.isReporting) void this.reportAll();
   }
 
@@ -76,7 +61,7 @@ export class Reporter implements AttemptListener {
     await new Promise<void>((resolve) =>
       clock.defer === undefined ? clock.setTimer(0, resolve) : clock.defer(resolve),
     );
-    while (!this.closed.aborted && this.reports.size + this.checks.size + this.ready.size > 0) {
+    while (!this.closed.aborted && this.reports.size + this.ready.size > 0) {
       try {
         await this.report();
       } catch (thrown) {
@@ -91,18 +76,14 @@ export class Reporter implements AttemptListener {
     const { clock, instance } = this.deps;
     const client = await this.deps.client();
     const reports = firstBatch(this.reports.values(), this.batchBytes);
-    const checks = firstBatch(this.checks.values(), this.batchBytes * CHECKS_SHARE);
     const ready = [...this.ready];
     this.ready.clear();
     const { signal, unlink } = linkSignals(this.closed, this.history.signal);
     const { postponed } = await client
       .service(JobService)
-      .report({ instance, sequence: ++this.sequence, reports, checks, ready }, { signal, timeoutMs: REPORT_TIMEOUT_MS })
+      .report({ instance, sequence: ++this.sequence, reports, ready }, { signal, timeoutMs: REPORT_TIMEOUT_MS })
       .finally(unlink)
       .catch((thrown: unknown) => this.replaceRejected(reports, RpcError.from(thrown)));
-    for (const check of checks) {
-      if (this.checks.get(check.token) === check) this.checks.delete(check.token);
-    }
     for (const report of reports) {
       const latest = this.reports.get(report.token) as AttemptReport;
       this.reports.delete(report.token);
@@ -131,15 +112,7 @@ export class Reporter implements AttemptListener {
       const reason: RpcReason = error.reason === 'MESSAGE_TOO_LARGE' ? error.reason : 'OUTPUT_INVALID';
       const { code } = REASONS[reason];
       const failure = { code, reason, message: clip(error.message, LIMITS.jobErrorCharsMax), maybeExecuted: true };
-      this.send({
-        token: report.token,
-        permissions: report.permissions,
-        reads: report.reads,
-        type: 'failed',
-        error: failure,
-        retryable: false,
-        isRejected: false,
-      });
+      this.send({ token: report.token, type: 'failed', error: failure, retryable: false, isRejected: false });
     }
     return { postponed: [] };
   }
@@ -150,8 +123,8 @@ function orphanReport(token: string): AttemptReport {
 }
 
 /** As many as fit, but at least one. */
-function firstBatch<Report extends ReportBase>(reports: Iterable<Report>, bytesMax: number): Report[] {
-  const batch: Report[] = [];
+function firstBatch(reports: Iterable<AttemptReport>, bytesMax: number): AttemptReport[] {
+  const batch: AttemptReport[] = [];
   let bytes = 0;
   for (const report of reports) {
     bytes += estimatedBytes(report);
@@ -161,17 +134,14 @@ function firstBatch<Report extends ReportBase>(reports: Iterable<Report>, bytesM
   return batch;
 }
 
-function estimatedBytes(report: AttemptReport | ReportBase): number {
-  let bytes = REPORT_BYTES + (report.permissions?.join().length ?? 0) + (report.reads?.join().length ?? 0);
-  bytes += report.progress?.length ?? 0;
+function estimatedBytes(report: AttemptReport): number {
+  const bytes = REPORT_BYTES + (report.progress?.length ?? 0);
   if ('error' in report) return bytes + LIMITS.jobDetailsBytesMax;
   return 'output' in report ? bytes + report.output.length : bytes;
 }
 
 export const NEW_HISTORY = 'the cluster was restored or replaced during the attempt';
 const UNDELIVERABLE: readonly RpcReason[] = ['MESSAGE_TOO_LARGE', 'INPUT_INVALID', 'MESSAGE_UNDECODABLE'];
-/** Checks get this fraction of a batch in addition. */
-const CHECKS_SHARE = 1 / 8;
 /** A large result may take long. The client moves the call if its director is silent or has no leader. */
 const REPORT_TIMEOUT_MS = 600_000;
 const RETRY_MS = 200;

@@ -1,6 +1,7 @@
 import { LIMITS, RpcError } from '../../base/index.js';
 import type { TrafficClass } from '../../transport/index.js';
 import { FAIRNESS_HEADER, NO_KEY } from '../fairness-key.js';
+import { JOB_ATTEMPT } from '../headers.js';
 import { expiredError, overloaded } from '../overload/errors.js';
 import { QUEUE_HEADER } from '../queue-budget.js';
 import type { Headers } from '../service.js';
@@ -161,7 +162,7 @@ function requireCapacity(calls: ConnectionCalls, served: ServedMethod, key: stri
 
 /** Returns the headers that a handler sees; `undefined` if there are none. */
 function withoutQueueHeaders(headers: Headers): Headers | undefined {
-  if (Object.keys(headers).length === 1) return undefined;
+  if (Object.keys(headers).length === 1 && !(JOB_ATTEMPT in headers)) return undefined;
   const { [SLOT_HEADER]: _slot, [FAIRNESS_HEADER]: _key, [QUEUE_HEADER]: _budget, ...others } = headers;
   return others;
 }

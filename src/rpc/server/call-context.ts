@@ -4,6 +4,7 @@
  */
 import { types } from 'node:util';
 import type { Clock, RpcError } from '../../base/index.js';
+import { JOB_ATTEMPT } from '../headers.js';
 import type { PropagatingContext } from '../propagation.js';
 import type { CallContext } from '../service.js';
 import type { PartitionAddress } from '../wire/frame.js';
@@ -52,7 +53,6 @@ export function createContext(call: CallState): CallContext {
 /** Returns the context for a copy that an interceptor passes on. Its client uses the copy's members, and it can be copied in turn. */
 export function contextOf(copy: CallContext): CallContext {
   const call = callOf(copy);
-  if (call?.jobCall !== undefined) call.jobCall.isKeyPassedOn = false;
   if (types.isProxy(copy) || call === undefined) return copy;
   // A spread holds the client of the original. An interceptor may also have put a wrapper or a mock in its place.
   const { client } = copy;
@@ -60,21 +60,7 @@ export function contextOf(copy: CallContext): CallContext {
     !types.isProxy(client) &&
     Object.hasOwn(Object(client), 'context') &&
     callOf(Reflect.get(client, 'context')) === call;
-  const members: PropertyDescriptorMap = isOriginal ? { client: CLIENT } : {};
-  // A job observes the reads of its key, which a spread has turned into a plain value.
-  if (call.jobCall !== undefined && Object.getOwnPropertyDescriptor(copy, 'fairnessKey')?.value === call.fairnessKey)
-    members.fairnessKey = FAIRNESS_KEY;
-  return new Proxy(Object.create(copy, members), COPYABLE);
-}
-
-/** The fairness key of a context, for Flotilla's own reads, which do not influence the result of a job. */
-export function unobservedKey(context: CallContext): string | undefined {
-  const job = jobCallOf(context);
-  if (job === undefined) return context.fairnessKey;
-  job.isKeyPassedOn = true;
-  const { fairnessKey } = context;
-  job.isKeyPassedOn = false;
-  return fairnessKey;
+  return new Proxy(Object.create(copy, isOriginal ? { client: CLIENT } : {}), COPYABLE);
 }
 
 /** The record behind a context or a copy of one; `undefined` for a context that a program has built, such as a mock. */
@@ -85,6 +71,11 @@ export function callOf(context: CallContext | undefined): CallState | undefined 
 /** `undefined` for a call from the network. */
 export function jobCallOf(context: CallContext): JobCall | undefined {
   return callOf(context)?.jobCall;
+}
+
+/** See {@link JOB_ATTEMPT}. The call's record decides if there is one, because an interceptor may have replaced the headers. */
+export function jobAttemptOf(context: Pick<CallContext, 'headers'>): string | undefined {
+  return Reflect.get((callOf(context as CallContext) ?? context).headers, JOB_ATTEMPT);
 }
 
 /** `undefined` for a call without a `queueTimeoutMs`. */
@@ -128,14 +119,9 @@ type LinkedContext = CallContext & { readonly [CALL]: CallState };
 
 const VISIBLE = { enumerable: true, configurable: true };
 const PROTOTYPE = {};
-const FIELDS = ['method', 'remote', 'protocol', 'deadline', 'earlyData'] as const;
+const FIELDS = ['method', 'peer', 'headers', 'fairnessKey', 'remote', 'protocol', 'deadline', 'earlyData'] as const;
 const GETTERS = ['signal', 'drainSignal', 'values', 'unsentBytes', 'propagateHeaders', 'earlierNames'] as const;
 for (const name of [...FIELDS, ...GETTERS]) defineMember(name, (call) => call[name]);
-for (const name of ['peer', 'headers'] as const) defineMember(name, (call) => (call.jobCall?.caller ?? call)[name]);
-defineMember('fairnessKey', (call) => {
-  if (call.fairnessKey !== undefined) call.jobCall?.onKeyRead();
-  return call.fairnessKey;
-});
 for (const name of ['setHeader', 'heartbeat'] as const) defineMember(name, (call) => call[name].bind(call));
 defineMember('remainingMs', ({ host }, context) => {
   // A copy may have another deadline, and a destructured function has no `this`.
@@ -145,15 +131,9 @@ defineMember('remainingMs', ({ host }, context) => {
 });
 defineMember('client', ({ host }, context) => host.clientFor(context));
 const CLIENT = Object.getOwnPropertyDescriptor(PROTOTYPE, 'client') as PropertyDescriptor;
-const FAIRNESS_KEY = Object.getOwnPropertyDescriptor(PROTOTYPE, 'fairnessKey') as PropertyDescriptor;
 
 const COPYABLE: ProxyHandler<CallContext> = {
-  ownKeys(context) {
-    const { jobCall, served, runs } = callOf(context) as CallState;
-    // The copy that an interceptor passes on is observed again. A handler's copy is not, so it counts as a read.
-    if (jobCall !== undefined) jobCall.isKeyPassedOn = served?.isIntercepted === true && !runs;
-    return Reflect.ownKeys(withOwnMembers(context));
-  },
+  ownKeys: (context) => Reflect.ownKeys(withOwnMembers(context)),
   preventExtensions: (context) => Reflect.preventExtensions(withOwnMembers(context)),
 };
 

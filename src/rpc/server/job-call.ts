@@ -1,6 +1,4 @@
 import type { RpcError } from '../../base/index.js';
-import { USER_HEADER } from '../headers.js';
-import { type CallerFacts, type OnRead, observedCaller } from './observed-caller.js';
 
 /** What the attempt of a durable job shares with the batcher or the pool that runs its handler. */
 export class JobCall {
@@ -12,12 +10,6 @@ export class JobCall {
   readonly batchSizeMax: number | undefined;
   /** Returns why its submitter may not make the call now, if so. @internal */
   readonly accessError: (() => RpcError | undefined) | undefined;
-  /** The peer and the headers that its context shows. @internal */
-  readonly caller: CallerFacts;
-  /** @internal */
-  readonly onRead: OnRead;
-  /** Set if the next read of the context's fairness key only passes that key on. @internal */
-  isKeyPassedOn = false;
   /** Whether it waits for children. */
   isParent = false;
   /** Set while it waits for a batch or shares one, and stays set if that batch fails as a whole. */
@@ -34,22 +26,13 @@ export class JobCall {
   private hasStarted = false;
 
   constructor(
-    { isChild, isRetry, batchSizeMax, onRead }: Pick<JobCall, 'isChild' | 'isRetry' | 'batchSizeMax' | 'onRead'>,
-    caller: CallerFacts,
+    { isChild, isRetry, batchSizeMax }: Pick<JobCall, 'isChild' | 'isRetry' | 'batchSizeMax'>,
     accessError?: () => RpcError | undefined,
   ) {
     this.accessError = accessError;
-    this.caller = observedCaller(caller, onRead);
-    this.onRead = onRead;
     this.isChild = isChild;
     this.isRetry = isRetry;
     this.batchSizeMax = batchSizeMax;
-  }
-
-  /** A gateway derives the fairness key from its user, so a read of the key counts as one of the user. @internal */
-  onKeyRead(): void {
-    if (!this.isKeyPassedOn) this.onRead(USER_HEADER);
-    this.isKeyPassedOn = false;
   }
 
   /** It enters a queue. An interceptor may call the handler twice, so only the first time counts. */

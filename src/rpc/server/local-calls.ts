@@ -88,7 +88,7 @@ export class LocalCalls {
     const call = admit(this.calls, { isNested: false, ...head }, 0, 'data', request.isChild);
     call.peer = request.peer;
     this.calls.takeSlot(call);
-    const job = new JobCall(request, call, () => this.accessError(request));
+    const job = new JobCall(request, () => this.accessError(request));
     return new LocalCall(this.calls, call, job, request, receive);
   }
 
@@ -108,7 +108,7 @@ export class LocalCalls {
     const permission = `call:${method}`;
     const hasPermission = access.may(peer, permission);
     if (hasPermission === undefined) return RpcError.of('STARTING', 'the access rules have not arrived yet');
-    // `peer.may` would record the permission as one that the job's handler has checked.
+    // The submitter's own permission counts, also if another client has retried the job.
     const isAllowed = hasPermission || methods.allows({ may: (each) => access.may(peer, each) === true }, permission);
     return certificateError?.() ?? (isAllowed ? undefined : forbidden(peer, permission));
   }
@@ -124,7 +124,7 @@ export class LocalCalls {
   }
 }
 
-export interface LocalRequest extends Pick<JobCall, 'isChild' | 'isRetry' | 'batchSizeMax' | 'onRead'>, LocalInput {
+export interface LocalRequest extends Pick<JobCall, 'isChild' | 'isRetry' | 'batchSizeMax'>, LocalInput {
   readonly method: string;
   readonly peer: CallPeer;
   /** Returns an error while a certificate in whose name the call is made is on the deny list, or once the call is withdrawn. */

@@ -22,6 +22,7 @@ export function misspeltOptions({ name, methods }: Service): string[] {
 
 const COMMON_OPTIONS: Record<keyof MethodOptions<unknown, unknown>, true> = {
   idempotent: true,
+  shared: true,
   concurrency: true,
   concurrencyPerKey: true,
   loadShedding: true,

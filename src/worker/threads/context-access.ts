@@ -5,13 +5,9 @@ import {
   type CallContext,
   type CallPeer,
   type ClusterCallOptions,
-  JOB_PROGRESS,
-  type JobCall,
-  jobCallOf,
+  jobAttemptOf,
   type MethodRef,
   type PropagatingContext,
-  unobserved,
-  unobservedKey,
 } from '../../rpc/index.js';
 import { ByReference } from './references.js';
 
@@ -20,35 +16,29 @@ export interface ContextFacts
   extends PropagatingContext,
     Pick<CallContext, 'method' | 'remote' | 'protocol' | 'earlyData' | 'fairnessKey'> {
   readonly peer: Omit<CallPeer, 'may' | 'demand'>;
-  /** Whether the worker has to be told what the handler reads of `peer` and `headers`. */
-  readonly isJob: boolean;
-  readonly jobProgress: string | undefined;
+  readonly jobAttempt: string | undefined;
 }
 
 /** Returns {@link ContextFacts} as JSON, which is cheaper to send, and which most handlers never parse. */
 export function contextFacts(context: CallContext & PropagatingContext): string {
-  const { method, remote, protocol, earlyData, propagateHeaders } = context;
-  const headers = unobserved(context.headers);
-  const { id, role, organizations = [], notAfterMs, fingerprint } = unobserved(context.peer);
+  const { method, headers, remote, protocol, earlyData, fairnessKey, propagateHeaders } = context;
+  const { id, role, organizations = [], notAfterMs, fingerprint } = context.peer;
   const peer = { id, role, organizations, notAfterMs, fingerprint };
-  const isJob = jobCallOf(context) !== undefined;
   const facts: ContextFacts = {
     method,
     headers,
     remote,
     protocol,
     earlyData,
-    fairnessKey: unobservedKey(context),
+    fairnessKey,
     propagateHeaders,
     peer,
-    isJob,
-    jobProgress: Reflect.get(headers, JOB_PROGRESS),
+    jobAttempt: jobAttemptOf(context),
   };
   return JSON.stringify(facts);
 }
 
-export type ContextPart =
-  'context' | 'keys' | 'values' | 'peer' | 'signal' | 'drainSignal' | 'client' | 'calls' | 'job';
+export type ContextPart = 'context' | 'keys' | 'values' | 'peer' | 'signal' | 'drainSignal' | 'client' | 'calls';
 
 /** Returns a part of the context of a call, or with `index`, of one call of a batch. */
 export type ContextAccess = (part: ContextPart, index?: number) => unknown;
@@ -61,7 +51,6 @@ export function contextAccess(own: CallContext, onNestedCall: OnNestedCall): Con
     const { calls } = own as CallContext & BatchContext;
     const context = index === undefined ? own : (calls[index] as CallContext);
     if (part === 'calls') return calls.map((call) => [contextFacts(call), call.remainingMs()]);
-    if (part === 'job') return new ByReference(jobCallOf(context) as JobCall);
     if (part === 'keys') return Object.keys(context);
     if (part === 'signal' || part === 'drainSignal') return context[part];
     if (part === 'client') return new ByReference(observed(context.client, onNestedCall));

@@ -3,7 +3,6 @@ import { type ContextClient, scatterOf, serviceScatter, TargetCalls } from '../.
 import {
   type CallContext,
   type Caller,
-  type CallerFacts,
   type CallerLifetime,
   type CallPeer,
   type ClientRequest,
@@ -11,14 +10,12 @@ import {
   failedStream,
   isCollection,
   isReopenable,
-  JOB_PROGRESS,
-  type JobCall,
+  JOB_ATTEMPT,
   MessageSource,
   type Messages,
   type MethodErrors,
   type MethodRef,
   messagesOf,
-  observedCaller,
   ownStream,
   remainingMs,
   serviceClient,
@@ -104,22 +101,12 @@ class LazyMembers implements ProxyHandler<CallContext> {
         );
     }
     this.facts ??= JSON.parse(this.json) as ContextFacts;
-    if (name === 'fairnessKey' && this.facts.isJob && this.facts.fairnessKey !== undefined) this.job()?.onKeyRead();
-    if (name !== 'peer' && name !== 'headers') return this.facts[name as keyof ContextFacts];
-    return this.callerOf(this.facts)[name];
-  }
-
-  private callerOf({ peer, headers, isJob, jobProgress }: ContextFacts): CallerFacts {
+    const { peer, headers, jobAttempt } = this.facts;
+    if (name === 'headers' && jobAttempt !== undefined) return { ...headers, [JOB_ATTEMPT]: jobAttempt };
+    if (name !== 'peer') return this.facts[name as keyof ContextFacts];
     const may = (permission: string) => this.fetch<CallPeer>('peer').may(permission);
     const demand = (permission: string) => this.fetch<CallPeer>('peer').demand(permission);
-    const caller = { peer: { may, demand, ...peer }, headers: { ...headers } };
-    if (jobProgress !== undefined) Reflect.set(caller.headers, JOB_PROGRESS, jobProgress);
-    if (!isJob) return caller;
-    return observedCaller(caller, (name) => this.job()?.onRead(name));
-  }
-
-  private job(): JobCall | undefined {
-    return this.channel.isClosed ? undefined : this.fetch<JobCall>('job');
+    return { may, demand, ...peer };
   }
 
   private fetch<Part>(part: ContextPart): Part {

@@ -10,16 +10,7 @@ import {
   type Timer,
   waitAtMost,
 } from '../../base/index.js';
-import {
-  asRejection,
-  CallGroups,
-  expiredError,
-  revocationOf,
-  shedError,
-  unobserved,
-  unobservedKey,
-  unreadyError,
-} from '../../rpc/index.js';
+import { asRejection, CallGroups, expiredError, revocationOf, shedError, unreadyError } from '../../rpc/index.js';
 import type { UnreadyCauses } from '../readiness/causes.js';
 import { usableCores } from './cpu-limit.js';
 import type { Death } from './death.js';
@@ -115,7 +106,7 @@ export class Pool implements RunnerHost, CallPool {
 
   private startOrQueue(call: PooledCall): void {
     const { method, context, startedAtMs } = call;
-    const group = this.groups.of(method, unobserved(context.peer).fingerprint, unobservedKey(context) ?? '');
+    const group = this.groups.of(method, context.peer.fingerprint, context.fairnessKey ?? '');
     call.group = group;
     if (this.assign(call)) {
       call.dequeuedMs = startedAtMs;

@@ -14,7 +14,6 @@ import {
   queueTimerOf,
   ServerCall,
   type TimedCall,
-  unobserved,
   unreadyError,
   withPublicDetail,
 } from '../../rpc/index.js';
@@ -163,7 +162,7 @@ export class PooledCall implements RunningCall, TimedCall {
   hostSibling(call: PooledCall): boolean {
     const runner = this.running?.runner;
     if (runner?.state !== 'ready' || this.grace !== undefined || this.sibling?.running !== undefined) return false;
-    if (call.definition.kind !== 'unary' || !call.isFromWorker(unobserved(this.context.peer).id)) return false;
+    if (call.definition.kind !== 'unary' || !call.isFromWorker(this.context.peer.id)) return false;
     this.sibling = call;
     call.begin(runner);
     return true;
@@ -178,7 +177,7 @@ export class PooledCall implements RunningCall, TimedCall {
 
   /** @param id the worker; by default any */
   private isFromWorker(id?: string): boolean {
-    const peers = this.calls().map(({ peer }) => unobserved(peer));
+    const peers = this.calls().map(({ peer }) => peer);
     return peers.some((peer) => peer.role === 'worker' && (id ?? peer.id) === peer.id);
   }
 

@@ -21,7 +21,7 @@ const ROOTS: readonly JobName[] = [
   { method: 'report', id: 'a' },
   { method: 'report', id: 'b' },
   { method: 'report', id: 'c' },
-  { method: 'report', id: 'private-report' },
+  { method: 'payroll', id: 'private-report' },
   { method: 'payroll', id: 'private-payroll' },
 ];
 
@@ -101,7 +101,7 @@ class ProgramGenerator {
 
   private shortenRetention(): Step[] {
     const tenant = this.pick(['ann', 'bob']);
-    const methods = METHODS.filter((method) => (tenant === 'ann' || method !== 'payroll') && this.random.chance(0.7));
+    const methods = METHODS.filter(() => this.random.chance(0.7));
     return methods.map((method) => {
       const retention = this.pick([{ keepMs: KEEP_MS }, { keepCount: 1 }]);
       return { type: 'configure', tenant, method, retention };
@@ -119,7 +119,7 @@ class ProgramGenerator {
       previous !== undefined && this.random.chance(0.7)
         ? this.corrected(previous.input)
         : this.task(this.children(name.id, 2));
-    const root = { ...name, input: { ...task, demandsPermission: name.id === 'private-report' } };
+    const root = { ...name, input: task };
     this.roots.set(name.id, root);
     return root;
   }
@@ -146,7 +146,8 @@ class ProgramGenerator {
 
   private child(id: string, levelsBelow: number): PlannedJob {
     const isParent = levelsBelow > 0 && this.random.chance(0.35);
-    const method = this.random.chance(isParent ? 0.2 : 0.6) ? 'once' : 'safe';
+    const [once, safe] = isPrivate({ id }) ? (['ownOnce', 'ownSafe'] as const) : (['once', 'safe'] as const);
+    const method = this.random.chance(isParent ? 0.2 : 0.6) ? once : safe;
     return { method, id, input: this.task(isParent ? this.children(id, levelsBelow - 1) : []) };
   }
 
@@ -159,7 +160,6 @@ class ProgramGenerator {
       ms: random.int(this.pick([10, 10, 1_000, 1_000, 5_000, 45_000])),
       failure: fails ? this.pick(['transient', 'transient', 'final']) : undefined,
       failsFast: random.chance(0.5),
-      demandsPermission: false,
       padding: ' '.repeat(random.chance(0.2) ? 600 : 0),
     };
   }

@@ -2,12 +2,11 @@ import { type Clock, pause } from '../../../src/base/index.js';
 import { type CallContext, type Implementation, implement, RpcError } from '../../../src/index.js';
 import { type Job, type JobCaller, jobs } from '../../../src/jobs/index.js';
 import type { History, Outcome, Run, Submit } from './history.js';
-import { BACKOFF_MS, Family, PERMISSION, type PlannedJob, type Task } from './program.js';
+import { BACKOFF_MS, Family, type PlannedJob, type Task } from './program.js';
 
 /** Handlers that do what their task says, and record it. @param clockOf returns the clock of their worker's process */
 export function familyHandlers(history: History, clockOf: () => Clock): Implementation {
   async function handle(task: Task, context: CallContext): Promise<string> {
-    if (task.demandsPermission) context.peer.demand(PERMISSION);
     const submit = history.submits[Number(context.headers.tracestate)]!;
     const isFirst = !history.runs.some((run) => run.submit === submit);
     const run: Run = { submit, atMs: clockOf().nowMs(), hasThrown: false };
@@ -48,7 +47,14 @@ export function familyHandlers(history: History, clockOf: () => Clock): Implemen
     }
   }
 
-  return implement(Family, { report: handle, payroll: handle, safe: handle, once: handle });
+  return implement(Family, {
+    report: handle,
+    safe: handle,
+    once: handle,
+    payroll: handle,
+    ownSafe: handle,
+    ownOnce: handle,
+  });
 }
 
 /** Submits a job, and records the submit and its reply. */

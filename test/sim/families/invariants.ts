@@ -1,7 +1,7 @@
 import { LOSSES_MAX } from '../../../src/jobs/broker/suspects.js';
 import { hasEnded } from '../../../src/jobs/protocol/status.js';
 import type { History, Outcome, Submit } from './history.js';
-import { isPrivate, isRoot, type JobName, KEEP_MS, keyOf, resultOf } from './program.js';
+import { isIdempotent, isPrivate, isRoot, type JobName, KEEP_MS, keyOf, resultOf } from './program.js';
 
 /** Each yields its violations, and has a mutant in `mutants.ts`. */
 export const INVARIANTS = {
@@ -24,7 +24,7 @@ export const INVARIANTS = {
   },
 
   *'a child that is not idempotent starts once'(history) {
-    const runs = history.runs.filter(({ submit }) => submit.job.method === 'once');
+    const runs = history.runs.filter(({ submit }) => !isIdempotent(submit.job));
     for (const [at, { submit, atMs }] of runs.entries()) {
       const earlier = runs.slice(0, at).findLast((run) => isSameChild(history, run.submit, submit));
       if (earlier === undefined) continue;
@@ -48,13 +48,13 @@ export const INVARIANTS = {
     }
   },
 
-  *"a child has its root's protection"(history) {
+  *"a child belongs to its root's submitter"(history) {
     for (const { job, operation, reason, atMs } of history.trespasses) {
       if (reason !== 'FORBIDDEN') yield `${operation} of ${keyOf(job)} at ${atMs} ended with ${reason ?? 'success'}`;
     }
   },
 
-  *'configure deletes only what its caller may remove'(history) {
+  *'only a client with the permission shortens retention'(history) {
     for (const { job, atMs } of history.expiries()) {
       const mayExpire = history.retentions.some(
         (retention) => retention.tenant === 'ann' && retention.method === job.method && retention.atMs <= atMs,
@@ -80,7 +80,8 @@ export const INVARIANTS = {
 /** Whether only a root that `bob` may not access has ever asked for this job. */
 export function isProtectedChild(history: History, job: JobName): boolean {
   // The id is not enough, because a public family may take the id of a child that the private one never submits.
-  const hasPrivateRoot = history.lineageOf(job).filter(isRoot).some(isPrivate);
+  const roots = history.lineageOf(job).filter(isRoot);
+  const hasPrivateRoot = roots.length > 0 && roots.every(isPrivate);
   return isPrivate(job) && !isRoot(job) && hasPrivateRoot && hasOneFamily(history, job);
 }
 
@@ -95,9 +96,7 @@ function isExplained(history: History, outcome: Outcome): boolean {
     case 'APPLICATION':
       return history.runs.some((run) => run.hasThrown && run.submit.job.input.label === job.input.label);
     case 'JOB_INTERRUPTED':
-      return (
-        history.workerKillsMs.filter((killMs) => killMs <= atMs).length >= (job.method === 'once' ? 1 : LOSSES_MAX)
-      );
+      return history.workerKillsMs.filter((killMs) => killMs <= atMs).length >= (isIdempotent(job) ? LOSSES_MAX : 1);
     case 'JOB_CANCELLED':
       return isCancellationExplained(history, outcome);
     case 'JOB_CLAIM_LOST':
@@ -126,7 +125,7 @@ function isCancellationExplained(history: History, outcome: Outcome): boolean {
   if (wasParentCancelled(history, outcome)) return true;
   // A job that is not idempotent stays cancelled for a new submission of its parent.
   return (
-    (job.method === 'once' || !hasOneFamily(history, job)) &&
+    (!isIdempotent(job) || !hasOneFamily(history, job)) &&
     history.wasRequested(CANCELLING, history.lineageOf(job), 0, reply?.atMs ?? atMs)
   );
 }
@@ -136,10 +135,12 @@ function isCancellationExplained(history: History, outcome: Outcome): boolean {
  * its own children still run.
  */
 function isConflictExplained(history: History, { job, atMs }: Submit): boolean {
+  // Another submitter may own the id of a private job, whatever its input is.
+  if (isPrivate(job) && !isRoot(job) && !isProtectedChild(history, job)) return true;
   const rivals = history.submitsOf(job).filter((other) => other.job.input.label !== job.input.label);
   if (rivals.length === 0) return false;
   const listed = history.listings.findLast((listing) => listing.atMs <= atMs)?.jobs.get(keyOf(job));
-  if (job.method === 'once' || history.isContested(job) || listed === undefined || !hasEnded(listed.state)) return true;
+  if (!isIdempotent(job) || history.isContested(job) || listed === undefined || !hasEnded(listed.state)) return true;
   const lineage = history.lineageOf(job).map(keyOf);
   const needsRemoval = rivals.some((rival) => rival.job.input.children.length > 0);
   return needsRemoval && history.expiries().some((expiry) => lineage.includes(keyOf(expiry.job)));

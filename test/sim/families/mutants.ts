@@ -1,9 +1,9 @@
+import { JobBroker } from '../../../src/jobs/broker/broker.js';
 import { ChildIndex } from '../../../src/jobs/broker/child-index.js';
 import { Duplicates } from '../../../src/jobs/broker/duplicates.js';
-import { Expiry } from '../../../src/jobs/broker/expiry.js';
 import { Families } from '../../../src/jobs/broker/families.js';
 import { FamilyStore } from '../../../src/jobs/broker/family-store.js';
-import { JobGuard } from '../../../src/jobs/broker/job-guard.js';
+import { JobAccess } from '../../../src/jobs/broker/job-access.js';
 import { type JobEntry, JobQueue } from '../../../src/jobs/broker/job-queue.js';
 import { JobTable } from '../../../src/jobs/broker/job-table.js';
 import { type Mutant, replace } from '../mutation.js';
@@ -25,13 +25,11 @@ const BUGS: Readonly<Record<keyof typeof INVARIANTS, Bugs>> = {
   'a child is kept while its parent can run': {
     'forgets who shares a child': () => replace(FamilyStore.prototype, 'loadShare', () => undefined),
   },
-  "a child has its root's protection": {
-    'lets anyone read a child': () => replace(JobGuard.prototype, 'missingToReadFamily', () => undefined),
-    'lets anyone change a child': () => replace(JobGuard.prototype, 'missingToChange', () => undefined),
-    'forgets the protection of a deleted root': () => replace(FamilyStore.prototype, 'writesForDeletion', () => []),
+  "a child belongs to its root's submitter": {
+    'lets anyone use a child': () => replace(JobAccess.prototype, 'mayUse', () => true),
   },
-  'configure deletes only what its caller may remove': {
-    'applies any retention to all jobs': () => replace(Expiry.prototype, 'appliesTo', () => true),
+  'only a client with the permission shortens retention': {
+    'lets any caller configure a method': () => replace(JobBroker.prototype, 'configure', configureAsAdministrator),
   },
   'the program explains every failure': {
     'cancels a shared child with its first parent': () => replace(Families.prototype, 'endsWith', () => true),
@@ -52,10 +50,15 @@ export const MUTANTS: readonly Mutant[] = Object.entries(BUGS).flatMap(([invaria
 
 const { link } = ChildIndex.prototype;
 const { decide } = Duplicates.prototype;
+const configure = Reflect.get(JobBroker.prototype, 'configure');
 
 function decideOnlyForParents(this: Duplicates, ...values: Parameters<typeof decide>): ReturnType<typeof decide> {
   const [, attempt] = values;
   return attempt === undefined ? 'use' : decide.apply(this, values);
+}
+
+function configureAsAdministrator(this: JobBroker, request: object, peer: object): unknown {
+  return configure.call(this, request, { ...peer, may: () => true });
 }
 
 function linkWithoutKeeping(this: ChildIndex, ...values: Parameters<typeof link>): JobEntry['asChild'] {

@@ -9,6 +9,7 @@ import { isProtectedChild } from './invariants.js';
 import {
   type Change,
   Family,
+  isPrivate,
   isRoot,
   type JobName,
   KEEP_MS,
@@ -65,7 +66,9 @@ export class Player {
         return await cluster.run(this.trespass(), SETTLING_MS_MAX);
       case 'configure':
         this.history.retentions.push({ ...step, atMs: this.nowMs });
-        return await cluster.run(this.method(step.tenant, step.method).configure(step.retention));
+        return await cluster.run(
+          this.method(step.tenant, step.method).configure(step.retention).catch(unlessForbidden),
+        );
       case 'submit':
         return await cluster.run(this.submit(step.tenant, step.job));
       default:
@@ -95,8 +98,9 @@ export class Player {
       this.history.requests.push({ type, job, atMs, endMs: this.nowMs });
     } catch (error) {
       const { reason } = RpcError.from(error);
-      // A private family may share the job.
-      const isExpected = reason === 'JOB_UNKNOWN' || (reason === 'FORBIDDEN' && tenant === 'bob');
+      // Another submitter may have taken the id of a private child.
+      const isExpected =
+        reason === 'JOB_UNKNOWN' || (reason === 'FORBIDDEN' && !isProtectedChild(this.history, job) && isPrivate(job));
       if (!isExpected) throw error;
     }
   }
@@ -140,7 +144,7 @@ export class Player {
 
   private async list(): Promise<Listing> {
     const lists = METHODS.map(async (method) => {
-      const statuses = await this.method('operator', method).list({ limit: 1_000 });
+      const statuses = await this.method('operator', method).list();
       return statuses.map(({ id, state }) => ({ method, id, state }));
     });
     const all = (await Promise.all(lists)).flat();
@@ -155,7 +159,7 @@ export class Player {
   }
 
   private async removeAll(): Promise<void> {
-    for (const job of (await this.list()).jobs.values()) await this.handle('ann', job).remove();
+    for (const job of (await this.list()).jobs.values()) await this.method('operator', job.method).get(job.id).remove();
   }
 
   private async configureAll(settings: { readonly keepMs: number }): Promise<void> {
@@ -190,4 +194,9 @@ export class Player {
   private get nowMs(): number {
     return this.site.cluster.clock.nowMs();
   }
+}
+
+/** An invariant notices if a change that should have been forbidden has an effect. */
+function unlessForbidden(error: unknown): void {
+  if (RpcError.from(error).reason !== 'FORBIDDEN') throw error;
 }

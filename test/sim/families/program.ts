@@ -1,22 +1,22 @@
 /** What a generated program with families of jobs consists of. */
 import { defineService, unary } from '../../../src/index.js';
 
-/** Roots are jobs of `report` or `payroll`, and their descendants are jobs of `safe` or `once`. */
+/** Both tenants share the jobs of the first three methods. The others are for the private roots and their own descendants. */
 export const Family = defineService('family', {
-  report: unary<Task, string>({ idempotent: true }),
+  report: unary<Task, string>({ idempotent: true, shared: true }),
+  safe: unary<Task, string>({ idempotent: true, shared: true }),
+  once: unary<Task, string>({ shared: true }),
   payroll: unary<Task, string>({ idempotent: true }),
-  safe: unary<Task, string>({ idempotent: true }),
-  once: unary<Task, string>(),
+  ownSafe: unary<Task, string>({ idempotent: true }),
+  ownOnce: unary<Task, string>(),
 });
 
 export type Method = keyof typeof Family.methods;
 export const METHODS = Object.keys(Family.methods) as Method[];
 
-export const PERMISSION = 'salaries';
-/** `bob` lacks two things that protect a root: the method `payroll`, and the permission that a handler demands. */
 export const TENANTS = {
-  ann: ['call:*', PERMISSION],
-  bob: ['call:family.report', 'call:family.safe', 'call:family.once'],
+  ann: ['call:*', 'configure:*'],
+  bob: ['call:*', 'configure:family.report', 'configure:family.safe', 'configure:family.once'],
 };
 export type Tenant = keyof typeof TENANTS;
 
@@ -39,7 +39,6 @@ export interface Task {
   readonly failure: 'transient' | 'final' | undefined;
   /** Whether the handler ends with the first child that fails, and leaves the others running. */
   readonly failsFast: boolean;
-  readonly demandsPermission: boolean;
   /** A large input is stored under a separate key. */
   readonly padding: string;
 }
@@ -79,8 +78,12 @@ export function keyOf({ method, id }: JobName): string {
 }
 
 /** Whether the id is that of a root which `bob` may not access, or is derived from one. */
-export function isPrivate({ id }: JobName): boolean {
+export function isPrivate({ id }: Pick<JobName, 'id'>): boolean {
   return id.startsWith('private');
+}
+
+export function isIdempotent({ method }: JobName): boolean {
+  return Family.methods[method].idempotent === true;
 }
 
 export function isRoot({ method }: JobName): boolean {

@@ -1,45 +1,24 @@
 import { expect } from 'chai';
 import * as v from 'valibot';
-import { defineService, implement, serverStream, unary } from '../../../src/index.js';
-import { jobs } from '../../../src/jobs/index.js';
+import { defineService, implement, unary } from '../../../src/index.js';
+import { DEFAULT_SETTINGS } from '../../../src/jobs/broker/job-queue.js';
+import { Queries } from '../../../src/jobs/broker/queries.js';
+import { childrenOf, jobs } from '../../../src/jobs/index.js';
 import { JobService } from '../../../src/jobs/protocol/index.js';
 import { rejects } from '../../support/rejects.js';
-import { itemsOf, jobCluster, outcomesOf, Work } from './job-cluster.js';
+import { replace } from '../mutation.js';
+import { itemsOf, jobCluster, outcomesOf, shared, Work } from './job-cluster.js';
 
-describe('a job whose handler checks a permission', () => {
+describe('a shared job whose handler checks a permission', () => {
   /** `ann` and `bob` have the permission, and the client of `work` does not. */
   async function payroll() {
     const sim = await jobCluster();
     for (const id of ['ann', 'bob']) await sim.run(sim.operator.admin.setAccess(`client:${id}`, ['call:*', 'pay*']));
-    sim.start();
+    sim.start(1, [], shared(Work));
+    await sim.advance(1_000);
     const [ann, bob] = ['ann', 'bob'].map((id) => jobs(sim.cluster.client(id)));
-    return { ...sim, all: ann!, ann: ann!.service(Work), bob: bob!.service(Work) };
+    return { ...sim, ann: ann!.service(Work), bob: bob!.service(Work) };
   }
-
-  it('is shared only with the clients that have it', async () => {
-    const { ann, bob, work, run } = await payroll();
-    const done = await run(ann.once({ permission: 'payroll' }, { id: 'done' }));
-    const bad = await run(ann.once({ permission: 'payroll', failures: 1, error: 'final' }, { id: 'bad' }));
-    await run(ann.once({ permission: 'payroll' }, { id: 'later', delayMs: '1d' }));
-    await run(outcomesOf([done, bad]));
-    const { get } = work.once;
-    const requests = [
-      get('done').result(),
-      get('done').status(),
-      get('done').remove(),
-      get('bad').result(),
-      get('bad').retry(),
-      get('later').cancel(),
-    ];
-    const errors = await run(Promise.all(requests.map((request) => request.catch(({ details }) => details))));
-    expect(errors).to.deep.equal(requests.map(() => ({ right: 'payroll' })));
-    expect(await run(work.once.retryAll({ state: 'failed' }))).to.equal(0);
-    expect(JSON.stringify(await run(work.once.list()))).to.not.include('no such video');
-    expect([await run(bob.once.get('done').result()), await run(bob.once.get('later').cancel())]).to.deep.equal([
-      '0',
-      true,
-    ]);
-  });
 
   it('does not run with the permission of its submitter when a client without it retries the job', async () => {
     const { ann, bob, work, run, runs } = await payroll();
@@ -63,44 +42,13 @@ describe('a job whose handler checks a permission', () => {
     await run((await run(ann.once({}))).result());
     expect(answers).to.deep.equal([false, true]);
   });
-
-  it('is protected while it runs, and after its worker has died', async () => {
-    const { ann, work, run, advance, kill, runs } = await payroll();
-    const job = await run(ann.once({ permission: 'payroll', ms: 1e9 }, { id: 'a' }));
-    await advance(1_000);
-    await rejects(run(work.once.get('a').cancel()), /no right "payroll"/);
-    kill(runs[0]!.worker);
-    await run(outcomesOf([job]));
-    await rejects(run(work.once.get('a').remove()), /no right "payroll"/);
-  });
-
-  it('hides its progress', async () => {
-    const { cluster, all, client, run } = await payroll();
-    const Slips = defineService('slips', { print: serverStream<void, string>() });
-    const slips = implement(Slips, {
-      async *print(_input, { peer }) {
-        yield peer.may('payroll') ? 'salary' : 'name';
-        await new Promise(() => undefined);
-      },
-    });
-    cluster.worker('printer', [slips]);
-    const job = await run(all.service(Slips).print(undefined, { id: 'a' }));
-    expect((await run(job.progress().next())).value).to.equal('salary');
-    await rejects(run(jobs(client).service(Slips).print.get('a').progress().next()), /permission payroll/);
-  });
-
-  it('is left to its submitter if the permission is too long to store', async () => {
-    const { ann, bob, run } = await payroll();
-    await run((await run(ann.once({ permission: 'pay'.padEnd(200, 'x') }, { id: 'a' }))).result());
-    await rejects(run(bob.once.get('a').result()), /permission administer/);
-  });
 });
 
-describe('a failed job', () => {
+describe('a failed shared job', () => {
   it('shows its input and last attempts to its submitter, the stack to administrators, and neither to others', async () => {
     const { cluster, operator, work, run, start, advance } = await jobCluster();
-    start();
-    start();
+    start(1, [], shared(Work));
+    start(1, [], shared(Work));
     await advance(1_000);
     const input = { ms: 200, failures: 9, data: Buffer.alloc(600) };
     const job = await run(work.safe(input, { id: 'a', attempts: 7, backoffMs: 10 }));
@@ -146,7 +94,7 @@ describe('a failed job', () => {
 
   it('quotes a rejected input only to its submitter, and in no log or list', async () => {
     const { cluster, client, operator, run, warnings } = await jobCluster();
-    const Pay = defineService('pay', { charge: unary({ input: v.number() }) });
+    const Pay = defineService('pay', { charge: unary({ input: v.number(), shared: true }) });
     cluster.worker('w1', [implement(Pay, { charge: () => 'paid' })]);
     const job = await run(jobs(client).method('pay.charge')('card-number', { id: 'a' }));
     await rejects(run(job.result()), /card-number/);
@@ -173,6 +121,55 @@ describe('the jobs of a fairness key', () => {
     expect(await run(work.safe.list({ state: 'waiting' }))).to.have.length(3);
     expect(await run(work.safe.retryAll({ fairnessKey: 'a' }))).to.equal(0);
     expect(await run(work.safe.retryAll({ fairnessKey: 'a', state: 'cancelled' }))).to.equal(300);
+  });
+});
+
+describe('a list of jobs', () => {
+  it('has all of them without a limit, and as many as a limit above the size of a page', async () => {
+    const { work, run } = await jobCluster();
+    for (const count of [1_000, 1_000, 250]) await run(work.safe.all(itemsOf(count, {})));
+    const sequences = (await run(work.safe.list())).map(({ sequence }) => sequence);
+    expect(sequences).to.deep.equal(Array.from({ length: 2_250 }, (_, at) => at + 1));
+    expect((await run(work.safe.list({ after: 10, limit: 1_500 }))).at(-1)?.sequence).to.equal(1_510);
+  });
+
+  it('has all children of a job', async () => {
+    const { operator, work, run, start, advance } = await jobCluster();
+    await run(operator.admin.setAccess('worker:*', ['call:*']));
+    await run(work.once.configure({ paused: true }));
+    start();
+    const parent = await run(work.safe({ children: Array(1_000).fill({}), childMethod: 'work.once' }));
+    await advance(2_000);
+    expect(await run(childrenOf(parent))).to.have.length(1_000);
+  });
+
+  it('continues after jobs that disappear while the leader assembles a page', async () => {
+    const { work, run } = await jobCluster();
+    const [first] = await run(work.safe.all(itemsOf(3, {})));
+    const original = Reflect.get(Queries.prototype, 'first');
+    const restore = replace(Queries.prototype, 'first', async function (this: Queries, ...values: unknown[]) {
+      const found = await Reflect.apply(original, this, values);
+      await first!.remove();
+      return found;
+    });
+    const page = await run(work.safe.list({ limit: 2 })).finally(restore);
+    expect(page.map(({ sequence }) => sequence)).to.deep.equal([2, 3]);
+  });
+});
+
+describe('the settings of a method', () => {
+  it('can be read by its callers, but changed only with the permission to configure it', async () => {
+    const { cluster, operator, run, advance } = await jobCluster();
+    await run(operator.admin.setAccess('client:tenant', ['call:*', 'configure:work.once']));
+    await run(operator.admin.setAccess('client:admin', ['call:*', 'administer']));
+    await advance(1_000);
+    const [tenant, admin] = ['tenant', 'admin'].map((id) => jobs(cluster.client(id)).service(Work));
+    for (const settings of [{ paused: true }, { ratePerSecond: 1 }, { keepMs: 30_000 }, { keepCount: 0 }])
+      await rejects(run(tenant!.safe.configure(settings)), /access grant client:tenant 'configure:work.safe'/);
+    expect(await run(tenant!.safe.configure({}))).to.deep.equal(DEFAULT_SETTINGS);
+    expect(await run(tenant!.once.configure({ paused: true }))).to.include({ paused: true });
+    await run(admin!.safe.configure({ keepCount: 5 }));
+    expect(await run(tenant!.safe.configure({}))).to.include({ keepCount: 5 });
   });
 });
 

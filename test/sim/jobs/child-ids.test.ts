@@ -55,7 +55,7 @@ describe('a child whose id exists', () => {
     await run((await run(acme.render({ text: 'first', permission: 'publish' }, await startParent()))).result());
     const options = await startParent();
     const shop = await tenant('shop', ['call:*']);
-    await rejects(run(shop.render({ text: 'second' }, options)), /has another input/);
+    await rejects(run(shop.render({ text: 'second' }, options)), /belongs to another submitter/);
     expect(await run(acme.render({ text: 'second' }, options))).to.include({ isDuplicate: false });
   });
 
@@ -205,7 +205,7 @@ describe('investigating a family', () => {
       await run(childrenOf(job, { state: 'failed' })),
     ];
     expect(pages.map((page) => page.map(({ id }) => id))).to.deep.equal([['a/1', 'a/0'], ['a/2'], ['a/2']]);
-    await rejects(run(childrenOf(job, { limit: 1_001 })), /limit must be/);
+    await rejects(run(childrenOf(job, { limit: 0 })), /limit must be/);
     await rejects(run(childrenOf(books.build.get('b'))), /has no job "b"/);
   });
 

@@ -3,13 +3,13 @@ import { defineService, implement, unary } from '../../../src/index.js';
 import { Families } from '../../../src/jobs/broker/families.js';
 import { jobs } from '../../../src/jobs/index.js';
 import { rejects } from '../../support/rejects.js';
-import { itemsOf, jobCluster, outcomesOf, type Task, Work } from './job-cluster.js';
+import { itemsOf, jobCluster, outcomesOf, shared, type Task, Work } from './job-cluster.js';
 
 describe('a job with children', () => {
-  async function family(directors = 1) {
+  async function family(directors = 1, service = Work) {
     const sim = await jobCluster('family', directors);
     await sim.run(sim.operator.admin.setAccess('worker:*', ['call:*']));
-    sim.start();
+    sim.start(1, [], service);
     return sim;
   }
   const TREE = { children: [{ children: [{ ms: 100 }, { ms: 100 }] }, { ms: 100 }] };
@@ -126,18 +126,16 @@ describe('a job with children', () => {
     );
   });
 
-  it('adopts a waiting job that has the id of its child', async () => {
-    const { work, run, ids } = await family();
-    await run(
-      outcomesOf(
-        await run(
-          work.single.all([
-            { id: 'a', input: { children: [{}] } },
-            { id: 'a/0', input: {} },
-          ]),
-        ),
-      ),
-    );
+  it('adopts a waiting shared job that has the id of its child', async () => {
+    const { work, run, ids } = await family(1, shared(Work));
+    const items = [
+      { id: 'a', input: { children: [{}] } },
+      { id: 'a/0', input: {} },
+    ];
+    await run(work.single.configure({ paused: true }));
+    const all = await run(work.single.all(items));
+    await run(work.single.configure({ paused: false }));
+    expect(await run(outcomesOf(all))).to.deep.equal(['succeeded', 'succeeded']);
     expect(ids()).to.equal('a a/0');
   });
 
@@ -175,7 +173,7 @@ describe('a job with children', () => {
       child: sleep,
       async parent(ms, context): Promise<void> {
         await sleep(ms);
-        await (await jobs(context.client).service(Pool).child(1, { parent: context })).result();
+        await (await jobs(context.client).service(Pool).child(1, { id: 'child', parent: context })).result();
       },
     });
     cluster.worker('pool', [pool]);

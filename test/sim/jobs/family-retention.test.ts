@@ -97,14 +97,14 @@ describe('the retention of children', () => {
   });
 
   it('keeps a result in a full quota until the parent has read it, whoever else does', async () => {
-    const { cluster, run, advance, runs, work } = await bookCluster(1, { metadata: { jobBytesMax: 2 ** 20 } });
+    const { operator, run, advance, runs, work } = await bookCluster(1, { metadata: { jobBytesMax: 2 ** 20 } });
     await run(work.single.configure({ keepMs: '30s' }));
     await run(work.safe({ ms: 1e9 }));
     await run(work.once({ data: new Uint8Array(200_000) }, { delayMs: '1d' }));
     await advance(2_000);
     const input = { resultBytes: 500_000 };
     const child = await run(work.single(input, { id: 'x', parent: runs[0]!.context }));
-    await run((await run(jobs(cluster.client('other')).service(Work).single(input, { id: 'x' }))).result());
+    await run((await run(jobs(operator).service(Work).single(input, { id: 'x', matchBy: 'id' }))).result());
     await advance(31_000);
     expect(await run(work.single.list())).to.have.length(1);
     await run(child.result());
@@ -119,28 +119,5 @@ describe('the retention of children', () => {
     await run(job.cancel());
     await advance(31_000);
     expect(await run(job.status())).to.equal(undefined);
-  });
-});
-
-describe('the retention that a client configures', () => {
-  it('deletes only the jobs that it may remove, also later ones and under the next leader', async () => {
-    const { admin, build, run, advance, tenant, changeLeader, warnings } = await bookCluster(3);
-    const kept = async () =>
-      [...(await run(admin.build.list())), ...(await run(admin.render.list()))].map(({ id }) => id);
-    const [acme, shop] = [await tenant('acme', ['call:*', 'publish']), await tenant('shop', ['call:*'])];
-    for (const method of ['build', 'render'] as const) {
-      await run(acme[method].configure({ keepMs: '1m' }));
-      await run(shop[method].configure({ keepMs: '30s' }));
-      // Setting one limit does not endorse the other.
-      for (const other of [admin, acme]) await run(other[method].configure({ keepCount: 500 }));
-    }
-    await build('open', { parts: [{}] }, acme);
-    await build('closed', { parts: [{}], permission: 'publish' }, acme);
-    await changeLeader();
-    await advance(30_000);
-    expect(await kept()).to.deep.equal(['closed', 'closed/0']);
-    expect(warnings.join()).to.match(/kept beyond keepMs.*client:shop/);
-    await advance(30_000);
-    expect(await kept()).to.deep.equal([]);
   });
 });

@@ -5,19 +5,20 @@ import { bookCluster } from './book-cluster.js';
 import { itemsOf, outcomesOf } from './job-cluster.js';
 
 describe('the families of two tenants', () => {
-  const SECRET = { permission: 'publish', parts: [{ parts: [{ text: 'salaries' }, { ms: 1e9 }] }] };
+  const SECRET = { parts: [{ parts: [{ text: 'salaries' }, { ms: 1e9 }] }] };
 
-  it('have the protection of their root, also after it is gone', async () => {
+  it('belong to the submitter of their root, also after it is gone', async () => {
     const { run, advance, tenant, changeLeader } = await bookCluster(3);
-    const acme = await tenant('acme', ['call:*', 'publish']);
-    const others = [await tenant('shop', ['call:*']), await tenant('printer', ['call:books.render', 'publish'])];
+    const acme = await tenant('acme', ['call:*']);
+    const others = [await tenant('shop', ['call:*']), await tenant('printer', ['call:books.render'])];
     async function expectProtected() {
       for (const { render } of others) {
-        await rejects(run(render.get('a/0/0').result()), /publish|books.build/);
-        await rejects(run(childrenOf(render.get('a/0/0'))), /publish|books.build/);
+        await rejects(run(render.get('a/0/0').result()), /belongs to another submitter/);
+        await rejects(run(childrenOf(render.get('a/0/0'))), /belongs to another submitter/);
+        expect(await run(render.list())).to.deep.equal([]);
         for (const action of ['status', 'cancel', 'remove'] as const) {
           for (const id of ['a/0/0', 'a/0/1'])
-            await rejects(run<unknown>(render.get(id)[action]()), /publish|books.build/);
+            await rejects(run<unknown>(render.get(id)[action]()), /belongs to another submitter/);
         }
       }
       expect(await run(acme.render.get('a/0/0').result())).to.equal('salaries');
@@ -33,13 +34,13 @@ describe('the families of two tenants', () => {
     await expectProtected();
   });
 
-  it('keep their protection when a parent of the other tenant shares their root', async () => {
+  it('share no child, even with the same input', async () => {
     const { run, tenant, books, build } = await bookCluster();
-    const acme = await tenant('acme', ['call:*', 'publish']);
-    const part = { id: 'x', permission: 'publish', parts: [{ text: 'salaries' }] };
-    await run(acme.render(part, { id: 'x', delayMs: 5_000 }));
-    expect(await build('a', { parts: [part] })).to.equal('FORBIDDEN');
-    await rejects(run(books.render.get('x/0').result()), /publish/);
+    const book = { parts: [{ id: 'x', text: 'salaries' }] };
+    expect(await build('a', book, await tenant('acme', ['call:*']))).to.equal('salaries');
+    expect(await build('b', book)).to.equal('JOB_ID_CONFLICT');
+    for (const matchBy of ['input', 'id'] as const)
+      await rejects(run(books.render(book.parts[0]!, { id: 'x', matchBy })), /belongs to another submitter/);
   });
 
   it('finish on another worker, which lacks the permissions of the root', async () => {
@@ -52,14 +53,12 @@ describe('the families of two tenants', () => {
     expect(await run(job.result())).to.equal('salaries');
   });
 
-  it('let a client read a child only if it has submitted the same input', async () => {
-    const { run, advance, tenant, books } = await bookCluster();
-    await run((await tenant('acme', ['call:*', 'publish'])).build(SECRET, { id: 'a' }));
+  it("show a child's result to the root's client, but not its input, which may have the handler's secrets", async () => {
+    const { run, advance, books } = await bookCluster();
+    await run(books.build(SECRET, { id: 'a' }));
     await advance(2_000);
-    await rejects(run((await run(books.render({}, { id: 'a/0/0', matchBy: 'id' }))).result()), /publish/);
-    const job = await run(books.render({ text: 'salaries' }, { id: 'a/0/0' }));
-    expect(await run(job.result())).to.equal('salaries');
-    await rejects(run(job.remove()), /publish/);
+    expect(await run(books.render.get('a/0/0').result())).to.equal('salaries');
+    await rejects(run(books.render.get('a/0/1').input()), /only worker:w1 and administrators/);
   });
 
   it('use the quota of their own submitter, whose full backlog still has space for children', async () => {

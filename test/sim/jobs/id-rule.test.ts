@@ -1,14 +1,11 @@
 import { expect } from 'chai';
-import { RpcError } from '../../../src/index.js';
-import { directorsOf } from '../../../src/jobs/directors.js';
 import { type JobCaller, jobs, type SubmitOptions } from '../../../src/jobs/index.js';
-import { toBytes } from '../../../src/jobs/protocol/messages.js';
 import { rejects } from '../../support/rejects.js';
-import { jobCluster, Work } from './job-cluster.js';
+import { jobCluster, shared, Work } from './job-cluster.js';
 
 const put = (value: string) => ({ do: [{ put: 'order', value }] });
 
-for (const submitter of ['its own client', 'another client', 'a parent']) {
+for (const submitter of ['its own client', 'another client that shares it', 'a parent']) {
   for (const state of ['delayed', 'succeeded']) {
     describe(`a submit by ${submitter} with the id of a ${state} job`, () => {
       const FIRST = { ms: 1, resultBytes: 7_654 };
@@ -20,19 +17,27 @@ for (const submitter of ['its own client', 'another client', 'a parent']) {
       before(async () => {
         sim = await jobCluster();
         const { cluster, client, work, run, start, advance, runs } = sim;
-        start();
+        const isOther = submitter.startsWith('another');
+        start(1, [], isOther ? shared(Work) : Work);
         await run(work.safe({ ms: 1e9 }));
-        await run(work.once(FIRST, { id: 'x', transaction: put('paid'), delayMs: state === 'delayed' ? '1d' : 0 }));
-        await run(work.once(FIRST, { id: 'plain' }));
+        await advance(2_000);
+        options = submitter === 'a parent' ? { parent: runs[0]!.context } : {};
+        const delayMs = state === 'delayed' ? '1d' : 0;
+        await run(work.once(FIRST, { ...options, id: 'x', transaction: put('paid'), delayMs }));
+        await run(work.once(FIRST, { ...options, id: 'plain' }));
         await advance(2_000);
         expect((await run(work.once.get('x').status()))?.state).to.equal(state);
-        once = jobs(submitter === 'another client' ? cluster.client('bob') : client).service(Work).once;
-        options = submitter === 'a parent' ? { parent: runs.find(({ id }) => id.length > 5)!.context } : {};
+        once = jobs(isOther ? cluster.client('bob') : client).service(Work).once;
       });
 
-      it('is a duplicate with the same input and transaction, whatever its headers and the order of keys', async () => {
+      it('is a duplicate with the same input and transaction, whatever its tracing headers and the order of keys', async () => {
         for (const transaction of [put('paid'), undefined]) {
-          const own = { ...options, id: 'x', transaction, headers: { request: '2' } };
+          const own = {
+            ...options,
+            id: 'x',
+            transaction,
+            headers: { traceparent: '2', baggage: '3', 'x-request-id': '4' },
+          };
           expect(await sim.run(once({ resultBytes: 7_654, ms: 1 }, own))).to.include({ isDuplicate: true });
         }
         expect(await version()).to.equal(1);
@@ -42,6 +47,14 @@ for (const submitter of ['its own client', 'another client', 'a parent']) {
         const error = await sim.run(once({ ms: 2 }, { ...options, id: 'x' }).catch((thrown) => thrown));
         expect(error).to.deep.include({ reason: 'JOB_ID_CONFLICT', maybeExecuted: false, details: { id: 'x' } });
         expect(error.message).to.match(/^the job "x" of work.once has another input: [a-zB ,:']+$/);
+      });
+
+      it('conflicts with another fairness key or header', async () => {
+        await rejects(sim.run(once(FIRST, { ...options, id: 'x', fairnessKey: 'acme' })), /has another fairness key/);
+        const headers = { tenant: 'acme' };
+        await rejects(sim.run(once(FIRST, { ...options, id: 'x', headers })), /another value of the header tenant:/);
+        const items = ['a', 'b'].map((fairnessKey) => ({ id: 'twice', input: FIRST, fairnessKey }));
+        await rejects(sim.run(once.all(items, options)), /fairness key in the same submit/);
       });
 
       it('conflicts with a transaction that was not committed with the job', async () => {
@@ -61,9 +74,10 @@ for (const submitter of ['its own client', 'another client', 'a parent']) {
         expect([await sim.run(once.get('new').status()), await version()]).to.deep.equal([undefined, 1]);
       });
 
-      it('is a duplicate with any input and transaction if the id alone names the work', async () => {
+      it('is a duplicate with any input, transaction, fairness key and headers if the id alone names the work', async () => {
         const items = [2, 3].map((ms) => ({ id: 'x', input: { ms } }));
-        const all = await sim.run(once.all(items, { ...options, matchBy: 'id', transaction: put('refunded') }));
+        const others = { transaction: put('refunded'), fairnessKey: 'acme', headers: { tenant: 'acme' } };
+        const all = await sim.run(once.all(items, { ...options, ...others, matchBy: 'id' }));
         expect([...all.map(({ isDuplicate }) => isDuplicate), await version()]).to.deep.equal([true, true, 1]);
       });
 
@@ -100,13 +114,13 @@ describe('a submit that its client repeats', () => {
 describe('the handle from a submit', () => {
   for (const how of ['its own removal', 'another removal', 'expiry']) {
     it(`does not reach the next job with its id after ${how}`, async () => {
-      const { cluster, work, run, start, advance } = await jobCluster();
+      const { work, run, start, advance } = await jobCluster();
       start();
       await run(work.safe.configure({ keepMs: '30s' }));
       const own = await run(work.safe({}, { id: 'x' }));
       if (how === 'expiry') await advance(35_000);
       else await run((how === 'its own removal' ? own : work.safe.get('x')).remove());
-      await run(jobs(cluster.client('bob')).service(Work).safe({ ms: 1 }, { id: 'x' }));
+      await run(work.safe({ ms: 1 }, { id: 'x' }));
       await rejects(run(own.result()), /has no job "x"/);
       await run(own.remove());
       expect(await run(work.safe.get('x').result())).to.be.a('string');
@@ -118,22 +132,5 @@ describe("matchBy: 'id'", () => {
   it('needs an id', async () => {
     const { work, run } = await jobCluster();
     await rejects(run(work.safe({}, { matchBy: 'id' })), /needs an id/);
-  });
-});
-
-describe('a client that asks for no stamps', () => {
-  it('gets an array, also for a duplicate with other headers', async () => {
-    const { client, work, run } = await jobCluster();
-    await run(work.safe({}, { id: 'x' }));
-    const request = { method: 'work.safe', jobs: [{ id: 'x', input: toBytes({}, 'input') }], withStamps: false };
-    expect(await run(directorsOf(client).submit(request, { headers: { locale: 'de' } }))).to.deep.equal([false]);
-  });
-});
-
-describe('a reply that has no stamp for a child', () => {
-  it('is a conflict', async () => {
-    const unary = async () => ({ areNew: [false], stamps: [null] });
-    const { once } = jobs({ unary } as unknown as JobCaller).service(Work);
-    expect(await once({}, { id: 'x' }).catch((error) => RpcError.from(error).reason)).to.equal('JOB_ID_CONFLICT');
   });
 });

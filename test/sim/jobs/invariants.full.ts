@@ -1,13 +1,13 @@
 import { JobBroker } from '../../../src/jobs/broker/broker.js';
 import { Claims } from '../../../src/jobs/broker/claims.js';
 import { Families } from '../../../src/jobs/broker/families.js';
+import { JobAccess } from '../../../src/jobs/broker/job-access.js';
 import { JobQuota } from '../../../src/jobs/broker/job-quota.js';
 import { MethodHealth } from '../../../src/jobs/broker/method-health.js';
 import { Placement } from '../../../src/jobs/broker/placement.js';
 import { Queries } from '../../../src/jobs/broker/queries.js';
 import { RequestCopies } from '../../../src/jobs/broker/request-copies.js';
 import type { WorkerPool } from '../../../src/jobs/broker/worker-pool.js';
-import { Attempt } from '../../../src/jobs/runner/attempt.js';
 import { JobRunner } from '../../../src/jobs/runner/job-runner.js';
 import { LocalCalls } from '../../../src/rpc/index.js';
 import { expose, seedsUpTo } from '../mutant-seeds.js';
@@ -25,7 +25,9 @@ const MUTANTS: readonly [name: string, breaks: RegExp, target: object, method: s
     'handle',
     (handle: JobBroker['handle'], ...[request, peer, signal]: Parameters<JobBroker['handle']>) => {
       const reply = handle(request, peer, signal);
-      return request.operation === 'submit' && peer.id !== 'greedy' ? Promise.race([reply, [true]]) : reply;
+      return request.operation === 'submit' && peer.id !== 'greedy'
+        ? Promise.race([reply, { areNew: [true], stamps: [] }])
+        : reply;
     },
   ],
   [
@@ -74,13 +76,7 @@ const MUTANTS: readonly [name: string, breaks: RegExp, target: object, method: s
     (_: Method, pool: WorkerPool) => [...pool.withSlot()][0],
   ],
   ['leaves children running', /children are cancelled/, Families.prototype, 'cancelChildren', () => undefined],
-  [
-    'ignores what a handler reads',
-    /a personal job belongs to its caller/,
-    Attempt.prototype,
-    'onRead',
-    () => undefined,
-  ],
+  ['shares every job', /a job belongs to its submitter/, JobAccess.prototype, 'isShared', () => true],
   ['admits every copy of a request', /a late copy changes nothing/, RequestCopies.prototype, 'admit', () => undefined],
   ['has no quota', /stays within its quota/, JobQuota.prototype, 'checkSubmit', () => undefined],
 ];

@@ -1,3 +1,4 @@
+import { CLIENT_PERMISSIONS } from '../../../src/access/rules.js';
 import { loadJobBroker } from '../../../src/director/jobs.js';
 import {
   type CallContext,
@@ -6,6 +7,7 @@ import {
   implement,
   type Options,
   RpcError,
+  type Service,
   serverStream,
   silentLogger,
   unary,
@@ -41,6 +43,12 @@ export const Work = defineService('work', {
   steps: serverStream<number, number>({ idempotent: true }),
 });
 
+/** The same service, as workers and clients define it that share its jobs. */
+export function shared<S extends Service>({ name, methods }: S): S {
+  const declared = Object.entries(methods).map(([method, definition]) => [method, { ...definition, shared: true }]);
+  return defineService(name, Object.fromEntries(declared)) as S;
+}
+
 export interface Run {
   readonly id: string;
   readonly attempt: number;
@@ -65,11 +73,13 @@ export async function jobCluster(seed = 'jobs', directorCount = 1, options: Opti
   cluster.logger = logger;
   const directors = await cluster.directors(directorCount);
   const client = cluster.client();
+  const operator = cluster.client('operator');
+  await cluster.run(operator.admin.setAccess('client:*', [...CLIENT_PERMISSIONS, 'configure:*']));
   const runs: Run[] = [];
   const hooks = { onRun(_run: Run) {} };
   const broken = new Set<Worker>();
   let count = 0;
-  function start(director = 1, others: readonly Implementation[] = []): Worker {
+  function start(director = 1, others: readonly Implementation[] = [], service = Work): Worker {
     const sleep = (ms: number, signal?: AbortSignal) =>
       new Promise<void>((resolve, reject) => {
         cluster.process(worker).setTimer(ms, resolve);
@@ -103,7 +113,7 @@ export async function jobCluster(seed = 'jobs', directorCount = 1, options: Opti
     async function* steps(last: number) {
       for (let step = 1; step <= last; step += 1) yield await sleep(1_000).then(() => step);
     }
-    const services = [implement(Work, { safe: handle, once: handle, single: handle, ordered: handle, steps })];
+    const services = [implement(service, { safe: handle, once: handle, single: handle, ordered: handle, steps })];
     const worker = cluster.worker(`w${++count}`, [...services, ...others], undefined, director);
     return worker;
   }
@@ -116,7 +126,7 @@ export async function jobCluster(seed = 'jobs', directorCount = 1, options: Opti
     broken,
     warnings,
     start,
-    operator: cluster.client('operator'),
+    operator,
     work: jobs(client).service(Work),
     run: <T>(promise: Promise<T>) => cluster.run(promise, 600_000),
     advance: (ms: number) => cluster.clock.advance(ms),

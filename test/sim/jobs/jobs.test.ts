@@ -3,9 +3,7 @@ import * as v from 'valibot';
 import { type Actor, defineActor, implementActor } from '../../../src/actors/index.js';
 import { batched, type CallContext, defineService, implement, RpcError, unary } from '../../../src/index.js';
 import { JobBroker } from '../../../src/jobs/broker/index.js';
-import { directorsOf } from '../../../src/jobs/directors.js';
 import { type JobCaller, jobOf, jobs } from '../../../src/jobs/index.js';
-import { toBytes } from '../../../src/jobs/protocol/messages.js';
 import { rejects } from '../../support/rejects.js';
 import { jobCluster, Work } from './job-cluster.js';
 
@@ -44,13 +42,6 @@ describe('a durable job', () => {
     const { id } = await run(work.once({}));
     expect(id).to.match(/^[\da-f]{8}-[\da-f]{4}-7[\da-f]{3}-[89ab][\da-f]{3}-[\da-f]{12}$/);
     expect(Number.parseInt(id.replace('-', '').slice(0, 12), 16)).to.be.within(beforeMs, Date.now());
-  });
-
-  it('is rejected if its client cannot read stamps', async () => {
-    const { client, work, run } = await jobCluster();
-    const request = { method: 'work.once', jobs: [{ id: 'x', input: toBytes({}, 'input') }] };
-    await rejects(run(directorsOf(client).submit(request as never)), /^withStamps /, 'INVALID_ARGUMENT');
-    expect(await run(work.once.list())).to.deep.equal([]);
   });
 
   it('starts by priority, then round-robin by key, and not before its time or on another worker than its filter allows', async () => {

@@ -8,7 +8,7 @@ import { itemsOf, jobCluster, outcomesOf, type Run, Work } from './job-cluster.j
 /**
  * Submits and cancels jobs while workers are killed, drained, paused, cut off and broken, a poison job crashes them, and
  * leaders are paused and isolated. Meanwhile, a greedy client fills its quota and then loses its permission. At the end,
- * another client asks for a personal job.
+ * another client asks for a job that is not its own.
  * The first copies of some requests arrive after another fault. Each check names a guarantee.
  */
 export async function simulateJobs(seed: number): Promise<void> {
@@ -32,7 +32,6 @@ class World {
   /** Each acknowledged job, with the first outcome that its submitter has seen. */
   private readonly acknowledged = new Map<Job<string>, Promise<string>>();
   private readonly overlaps: string[] = [];
-  private readonly callers: string[] = [];
   private count = 0;
 
   constructor(sim: World['sim'], random: Prng) {
@@ -41,7 +40,6 @@ class World {
     this.workers = [sim.start(1), sim.start(2)];
     sim.hooks.onRun = (run) => {
       if (run.id === 'poison') sim.cluster.clock.setTimer(random.int(2_000), () => this.crash(run.worker));
-      if (run.id === 'personal') this.callers.push(run.context.peer.id);
       const rivals = sim.runs.filter(
         (other) => other.id === run.id || (run.context.fairnessKey ?? 0) === other.context.fairnessKey,
       );
@@ -139,7 +137,7 @@ class World {
       expect(outcome, `a fault uses no attempt: ${job.id}`).to.match(/^\d+$/);
       expect(runs[Number(outcome)]?.id, 'a result belongs to its job').to.equal(job.id);
     }
-    const children = (await run(this.sim.work.safe.list({ limit: 1_000 }))).filter(({ parent }) => parent);
+    const children = (await run(this.sim.work.safe.list())).filter(({ parent }) => parent);
     expect([...new Set(children.map(({ state }) => state))], 'children are cancelled with their parent').to.deep.equal([
       'cancelled',
     ]);
@@ -151,18 +149,18 @@ class World {
     expect(this.acknowledged.size, 'others submit beside a full backlog').to.be.above(50);
   }
 
-  /** Another client attaches to a job before its handler reads the peer, and asks for it again after a fault. */
+  /** Another client asks for a job before it runs, and again after a fault. */
   async trespass(): Promise<void> {
     const { cluster, work, run } = this.sim;
-    const submit = (by: typeof work) => run(by.safe({ ms: 5_000 }, { id: 'personal', delayMs: 2_000 }));
-    const own = await submit(work);
-    const other = await submit(jobs(cluster.client('curious')).service(Work));
-    const early = other.result().catch(reasonOf);
+    const submit = (by: typeof work) => by.safe({ ms: 5_000 }, { id: 'own', delayMs: 2_000 });
+    const own = await run(submit(work));
+    const curious = jobs(cluster.client('curious')).service(Work);
+    const other = curious.safe.get('own');
+    const early = [submit(curious), other.result()].map((request) => request.catch(reasonOf));
     await this.fault();
     await run(own.result());
-    const answers = await run(Promise.all([early, other.status().catch(reasonOf), other.remove().catch(reasonOf)]));
-    const guarantee = `a personal job belongs to its caller ${this.callers[0]}`;
-    expect(answers, guarantee).to.deep.equal(answers.map(() => 'FORBIDDEN'));
+    const answers = await run(Promise.all([...early, other.status().catch(reasonOf), other.remove().catch(reasonOf)]));
+    expect(answers, 'a job belongs to its submitter').to.deep.equal(['JOB_ID_CONFLICT', ...Array(3).fill('FORBIDDEN')]);
   }
 
   /** A job is submitted with a transaction and removed. Its id and the key are reused before the first copies of both requests arrive. */

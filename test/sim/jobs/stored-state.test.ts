@@ -6,7 +6,7 @@ import { childrenOf, jobOf, jobs } from '../../../src/jobs/index.js';
 import { encodeRequest } from '../../../src/metadata/index.js';
 import { rejects } from '../../support/rejects.js';
 import { readProjectFile } from '../../unit/project/project-root.js';
-import { jobCluster, outcomesOf, Work } from './job-cluster.js';
+import { jobCluster, outcomesOf, shared, Work } from './job-cluster.js';
 import { keysOf } from './stored-keys.js';
 
 describe('stored jobs', () => {
@@ -93,7 +93,7 @@ describe('stored jobs', () => {
       ['w1', 'failed', 'no space'],
     ]);
     expect(attempts[1]?.error?.stack).to.equal('Error\nat handle (file:///app/work.js:1:1)');
-    await rejects(run(work.safe.get('secret').result()), /needs the permission payroll/);
+    await rejects(run(work.safe.get('secret').result()), /belongs to another submitter/);
     await run(work.safe.get('parent').cancel());
     await rejects(run(work.safe.get('parent/0').result()), /cancelled with its parent/);
     start();
@@ -104,28 +104,38 @@ describe('stored jobs', () => {
     expect(ids()).to.equal('next');
   });
 
-  it('are shared in record format 2, whose inputs are unknown, only by id and unless they are protected', async () => {
+  it('in record format 2 are opened by a shared method, unless their handler has checked a permission', async () => {
+    const { work, run, start, advance } = await withKeys(
+      JSON.parse(readProjectFile('test/compat/formats/jobs-2.json')),
+    );
+    const read = () => run(outcomesOf([work.safe.get('open'), work.safe.get('secret')]));
+    expect(await read()).to.deep.equal(['FORBIDDEN', 'FORBIDDEN']);
+    start(1, [], shared(Work));
+    await advance(1_000);
+    expect(await read()).to.deep.equal(['succeeded', 'FORBIDDEN']);
+  });
+
+  it('in record format 2 belong to the submitter of their root, which they do not name, and are found by their retried parent', async () => {
     const { operator, work, run, start, advance, runs } = await withKeys(
       JSON.parse(readProjectFile('test/compat/formats/jobs-2.json')),
     );
-    await run(operator.admin.setAccess('worker:*', ['call:*', 'payroll']));
+    await run(operator.admin.setAccess('worker:*', ['call:*']));
+    expect(await run(work.safe.get('parent/0').status())).to.include({ state: 'running' });
     start();
-    async function readAsChild(method: typeof work.safe, id: string, matchBy?: 'id') {
-      await run(method({ ms: 1e9 }, { id }));
-      await advance(2_000);
-      const parent = runs.find((each) => each.id === id)!.context;
-      return await run(
-        (await run(jobs(parent.client).service(Work).safe({}, { id: 'secret', parent, matchBy }))).result(),
-      );
-    }
-    const admin = jobs(operator).service(Work);
-    await rejects(readAsChild(admin.safe, 'unsure'), /no longer known/);
-    await rejects(readAsChild(work.safe, 'foreign', 'id'), /may be protected/);
-    expect(await readAsChild(admin.safe, 'permitted', 'id')).to.be.a('string');
+    await advance(60_000);
+    expect(await run(work.safe.get('parent').status())).to.include({ state: 'running', failedAttempts: 0 });
+    expect(runs.filter(({ id }) => id.startsWith('parent')).map(({ id }) => id)).to.have.members([
+      'parent',
+      'parent/0',
+    ]);
   });
 
-  it('whose input is unknown are a duplicate only for their submitter', async () => {
-    const { cluster, work, run } = await withKeys(JSON.parse(readProjectFile('test/compat/formats/jobs-1.json')));
+  it('whose input is unknown are a duplicate only for their submitter, even if they are shared', async () => {
+    const { cluster, work, run, start, advance } = await withKeys(
+      JSON.parse(readProjectFile('test/compat/formats/jobs-1.json')),
+    );
+    start(1, [], shared(Work));
+    await advance(1_000);
     expect(await run(work.safe({}, { id: 'done' }))).to.include({ isDuplicate: true });
     await rejects(run(jobs(cluster.client('other')).service(Work).safe({}, { id: 'done' })), /no longer known/);
   });
@@ -140,48 +150,48 @@ describe('stored jobs', () => {
     }
 
     it('have the digest of their input after they have succeeded', async () => {
-      const { work, run, start, ids } = await open();
-      start();
-      const other = await run(work.safe({ children: [{ ms: 2 }] }, { id: 'digest', attempts: 1 }));
-      await run(outcomesOf([other]));
-      expect((await run(other.status()))?.error?.reason).to.equal('JOB_ID_CONFLICT');
-      await run(other.remove());
-      await run((await run(work.safe({ children: [{ ms: 1 }] }, { id: 'digest' }))).result());
-      expect(ids()).to.not.include('digest/0');
+      const { work, run } = await open();
+      await rejects(run(work.safe({ ms: 2 }, { id: 'digest/0' })), /has another input/);
+      expect(await run(work.safe({ ms: 1 }, { id: 'digest/0' }))).to.include({ isDuplicate: true });
     });
 
-    it('have the protection of a removed root, except from a client that shares them', async () => {
-      const { cluster, work, run } = await open();
+    it('belong to the submitter of their removed root, also if another client has shared them', async () => {
+      const { cluster, operator, work, run } = await open();
       const reader = jobs(cluster.client('reader')).service(Work);
-      await rejects(run(work.once.get('removed/1').result()), /needs the permission payroll/);
-      await rejects(run(reader.once.get('removed/0').result()), /needs the permission payroll/);
-      expect(await run(reader.once.get('removed/1').result())).to.equal('3');
+      for (const { once } of [work, reader]) await rejects(run(once.get('removed/1').result()), /another submitter/);
+      expect(await run(jobs(operator).service(Work).once.get('removed/1').result())).to.equal('3');
+      expect(Object.keys(await run(keysOf(operator.admin.backup()))).join()).to.not.include('client:reader');
     });
 
     it('that are not idempotent conflict with those of a corrected parent', async () => {
-      const { work, run, start, ids } = await open();
+      const { operator, run, start, ids } = await open();
       start();
-      const corrected = await run(work.safe({ children: [{ ms: 2 }], childMethod: 'work.once' }, { id: 'removed' }));
-      await rejects(run(corrected.result()), /has another input/);
+      const input = { children: [{ ms: 2 }], childMethod: 'work.once' };
+      const corrected = await run(jobs(operator).service(Work).safe(input, { id: 'removed' }));
+      await run(outcomesOf([corrected]));
+      expect((await run(corrected.status()))?.error?.reason).to.equal('JOB_ID_CONFLICT');
       expect(ids()).to.not.include('removed/0');
     });
 
-    it('lack the protection of a parent that has only adopted them', async () => {
-      const { cluster, run } = await open();
-      const { get } = jobs(cluster.client('reader')).service(Work).safe;
-      await rejects(run(get('adopting').status()), /payroll/);
-      expect((await run(get('adopting/0').status()))?.parent?.id).to.equal('adopting');
+    it('stay with their submitter if a parent has only adopted them', async () => {
+      const { work, run } = await open();
+      await rejects(run(work.safe.get('adopting').status()), /another submitter/);
+      expect((await run(work.safe.get('adopting/0').status()))?.parent?.id).to.equal('adopting');
     });
 
-    it('outlast keepMs if a parent shares them, or if the client that set it may not remove them', async () => {
+    it('get the longest retention that has applied to any of them, and outlast it if a parent shares them', async () => {
       const { work, operator, run, advance } = await open();
       const kept = async () => (await run(jobs(operator).service(Work).once.list())).map(({ id }) => id);
-      expect(await kept()).to.deep.equal(['removed/0', 'removed/1', 'sharing/0', 'plain']);
       await advance(65_000);
-      expect(await kept()).to.deep.equal(['removed/0', 'removed/1', 'sharing/0']);
+      expect(await kept()).to.deep.equal(['removed/0', 'removed/1', 'sharing/0', 'plain']);
+      expect(await run(work.once.configure({}))).to.include({ keepMs: 7 * 86_400_000 });
+      expect(Object.keys(await run(keysOf(operator.admin.backup()))).join()).to.not.include('jobs/r/');
+      await run(work.once.configure({ keepMs: '1m' }));
+      await advance(1_000);
+      expect(await kept()).to.deep.equal(['sharing/0']);
       await run(work.safe.get('sharing').remove());
       await advance(1_000);
-      expect(await kept()).to.deep.equal(['removed/0', 'removed/1']);
+      expect(await kept()).to.deep.equal([]);
     });
 
     it('have the state of the search for a job that crashes workers or fails batches', () => {
@@ -196,11 +206,13 @@ describe('stored jobs', () => {
       expect(attempts.map((each) => each.error?.failureId)).to.deep.equal(['b49e876496777d39', '4aab5acab0a4a7dd']);
     });
 
-    it('stay closed to the readers of a root that shares them blindly', async () => {
-      const { work, run } = await withKeys(JSON.parse(readProjectFile('test/compat/formats/jobs-3-blind.json')));
-      const children = await run(childrenOf(work.safe.get('open')));
+    it('stay the children of a root that has shared them by their id alone', async () => {
+      const { operator, work, run } = await withKeys(
+        JSON.parse(readProjectFile('test/compat/formats/jobs-3-blind.json')),
+      );
+      const children = await run(childrenOf(jobs(operator).service(Work).safe.get('open')));
       expect(children.map(({ id }) => id)).to.deep.equal(['secret/0']);
-      await rejects(run(work.safe.get('secret/0').result()), /needs the permission payroll/);
+      await rejects(run(work.safe.get('secret/0').result()), /another submitter/);
     });
 
     it('stay in the family of a cancelled parent after a retry, and finish', async () => {
@@ -215,22 +227,17 @@ describe('stored jobs', () => {
   describe('in record format 4', () => {
     const keys = JSON.parse(readProjectFile('test/compat/formats/jobs-4.json'));
 
-    it('have what their handlers have read about the caller', async () => {
-      const { cluster, work, run } = await withKeys(keys);
+    it('stay with their submitter if their handlers have looked at the caller, even in a shared method', async () => {
+      const { cluster, work, run, start, advance } = await withKeys(keys);
+      start(1, [], shared(Work));
+      await advance(1_000);
+      const ids = ['peer', 'user', 'absent', 'denied'];
       const other = jobs(cluster.client('other')).service(Work);
-      const { get } = other.safe;
-      const all = [get('peer'), get('user'), other.once.get('abandoned/0'), get('absent'), get('denied')];
-      expect(await run(outcomesOf(all))).to.deep.equal([
-        'FORBIDDEN',
-        'FORBIDDEN',
-        'FORBIDDEN',
-        'succeeded',
-        'succeeded',
-      ]);
+      expect(await run(outcomesOf(ids.map(other.safe.get)))).to.deep.equal(ids.map(() => 'FORBIDDEN'));
+      expect(await run(outcomesOf(ids.map(work.safe.get)))).to.deep.equal(ids.map(() => 'succeeded'));
       const as = (user: string) => ({ headers: { 'flotilla-user': user } });
       expect(await run((await run(work.safe({}, { id: 'user', ...as('ann') }))).result())).to.equal('1');
-      for (const id of ['user', 'absent']) await rejects(run(work.safe({}, { id, ...as('bob') })), /another caller/);
-      await rejects(run(other.safe({}, { id: 'denied' })), /another caller/);
+      await rejects(run(work.safe({}, { id: 'user', ...as('bob') })), /another submitter/);
     });
 
     it('are kept for keepMs from the removal of their failed parent, a minute after their own end', async () => {
@@ -255,6 +262,17 @@ describe('stored jobs', () => {
     await run(work.steps.get('cancelled').retry());
     const results = ['running', 'cancelled'].map((id) => work.steps.get(id).result());
     expect(await run(Promise.all(results))).to.deep.equal([104, 101]);
+  });
+
+  it('have their sharing in record format 6', async () => {
+    const { cluster, run, start, advance } = await withKeys(
+      JSON.parse(readProjectFile('test/compat/formats/jobs-6.json')),
+    );
+    const listed = async () => (await run(jobs(cluster.client('other')).service(Work).safe.list())).map(({ id }) => id);
+    expect(await listed()).to.deep.equal(['declared']);
+    start(1, [], shared(Work));
+    await advance(1_000);
+    expect(await listed()).to.deep.equal(['declared', 'undeclared']);
   });
 
   it('are left alone in a later format', async () => {

@@ -1,7 +1,8 @@
 import { expect } from 'chai';
 import { type CallContext, defineService, implement, unary } from '../../../src/index.js';
 import { jobOf, jobs } from '../../../src/jobs/index.js';
-import { jobCluster, outcomesOf } from './job-cluster.js';
+import { rejects } from '../../support/rejects.js';
+import { jobCluster } from './job-cluster.js';
 
 const Shop = defineService('shop', {
   order: unary<void, void>({ idempotent: true }),
@@ -9,25 +10,20 @@ const Shop = defineService('shop', {
   quote: unary<string, void>({ idempotent: true }),
 });
 
-/** The first attempt of an order ends as `firstEnd` says, after `submitChildren`. */
-async function shop(
-  submitChildren: (parent: CallContext) => Promise<unknown>,
-  firstEnd: 'throws' | 'hangs' = 'throws',
-) {
-  const sim = await jobCluster('shop', firstEnd === 'hangs' ? 3 : 1);
+/** The first attempt of an order throws after `submitChildren`. */
+async function shop(submitChildren: (parent: CallContext) => Promise<unknown>) {
+  const sim = await jobCluster('shop');
   const started: string[] = [];
   let attempts = 0;
   const start = (input: string) => void started.push(input);
   async function order(_: unknown, context: CallContext) {
     await submitChildren(context);
-    if (++attempts > 1) return;
-    if (firstEnd === 'hangs') await new Promise(() => undefined);
-    throw new Error('try again');
+    if (++attempts === 1) throw new Error('try again');
   }
   await sim.run(sim.operator.admin.setAccess('worker:*', ['call:*']));
-  const startWorker = () => sim.start(1, [implement(Shop, { order, charge: start, quote: start })]);
+  sim.start(1, [implement(Shop, { order, charge: start, quote: start })]);
   const submit = () => sim.run(jobs(sim.client).service(Shop).order(undefined, { id: 'a' }));
-  return { ...sim, started, worker: startWorker(), startWorker, submit };
+  return { ...sim, started, submit };
 }
 
 function child(method: 'charge' | 'quote', input: string, parent: CallContext): Promise<void> {
@@ -38,55 +34,30 @@ function child(method: 'charge' | 'quote', input: string, parent: CallContext): 
 }
 
 describe('a child without an id', () => {
-  it('that is not idempotent runs once for each submit of an attempt, and not again for the next attempt', async () => {
-    const { run, submit, started } = await shop(async (parent) => {
-      for (const input of ['same', 'same']) await child('charge', input, parent);
-      const all = await jobs(parent.client)
-        .method('shop.charge')
-        .all([{ input: 'b' }, { input: 'c' }], { parent });
-      await outcomesOf(all);
+  it('is rejected unless it is known to be idempotent, and nothing of its submit is stored', async () => {
+    const errors: string[] = [];
+    const { operator, run, submit } = await shop(async (parent) => {
+      const all = jobs(parent.client);
+      const submits = [
+        all.service(Shop).charge('card', { parent }),
+        all.service(Shop).charge.all([{ input: 'a', id: 'a' }, { input: 'b' }], { parent }),
+        all.method('shop.quote')('by name', { parent }),
+      ];
+      await Promise.all(
+        submits.map((each) => each.catch(({ reason, message }) => errors.push(`${reason} ${message}`))),
+      );
     });
     await run((await submit()).result());
-    expect(started).to.have.members(['same', 'same', 'b', 'c']);
+    expect(errors).to.have.length(6);
+    for (const error of errors)
+      expect(error).to.match(/^INPUT_INVALID a child of shop.\w+ needs an id.*jobOf\(context\).id/);
+    expect((await run(jobs(operator).queues())).map(({ method }) => method)).to.deep.equal(['shop.order']);
   });
 
-  it("is not repeated after the loss of its parent's worker and of the leader", async () => {
-    const sim = await shop((parent) => child('charge', 'card', parent), 'hangs');
-    const job = await sim.submit();
-    await sim.advance(2_000);
-    sim.startWorker();
-    await sim.advance(1_000);
-    for (const node of [sim.worker, sim.leader()!]) sim.kill(node);
-    await sim.run(job.result());
-    expect(sim.started).to.deep.equal(['card']);
-  });
-
-  it('conflicts with another input in the next attempt, however often that tries', async () => {
-    const { run, submit, started } = await shop((parent) => {
-      const charge = () => child('charge', `at ${jobOf(parent)?.attempt}`, parent);
-      return charge().catch(charge);
-    });
-    expect([await run(outcomesOf([await submit()])), started]).to.deep.equal([['JOB_ID_CONFLICT'], ['at 1']]);
-  });
-
-  it('is found although only one attempt has had a rejected submit', async () => {
-    const { run, submit, started } = await shop(async (parent) => {
-      const rejected = { parent, attempts: 1_001 };
-      if (jobOf(parent)?.attempt === 1)
-        await Promise.allSettled([jobs(parent.client).service(Shop).charge('', rejected)]);
-      await child('charge', 'card', parent);
-    });
-    await run((await submit()).result());
+  it('is accepted in a direct call, which has no later attempt', async () => {
+    const { client, run, started } = await shop((parent) => child('charge', 'card', parent));
+    await rejects(run(client.service(Shop).order(undefined, { waitForReady: true })), /shop.order failed/);
     expect(started).to.deep.equal(['card']);
-  });
-
-  it("is new work for a later job with its parent's id", async () => {
-    const { run, submit, started } = await shop((parent) => child('charge', 'card', parent));
-    for (const _ of [1, 2]) {
-      const job = await submit();
-      await run(job.result().then(() => job.remove()));
-    }
-    expect(started).to.deep.equal(['card', 'card']);
   });
 
   it('that is idempotent may have another input in each attempt', async () => {

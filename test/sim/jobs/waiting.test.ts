@@ -3,7 +3,7 @@ import { type CallContext, defineService, implement, RpcError, unary } from '../
 import { JobBroker } from '../../../src/jobs/broker/index.js';
 import { jobs } from '../../../src/jobs/index.js';
 import { rejects } from '../../support/rejects.js';
-import { jobCluster, Work } from './job-cluster.js';
+import { jobCluster, shared, Work } from './job-cluster.js';
 
 const Shop = defineService('shop', { order: unary<string, unknown>() });
 const { handle } = JobBroker.prototype;
@@ -21,12 +21,12 @@ function watchPolls() {
   return polls;
 }
 
-/** A cluster with a worker whose handler may use jobs, and with the delayed job `later`. */
+/** A cluster with a worker whose handler may use jobs, and with the shared, delayed job `later`. */
 async function shopCluster(order: (id: string, context: CallContext) => Promise<unknown>) {
   const parts = await jobCluster();
   const { operator, client, work, run, start, advance } = parts;
   await run(operator.admin.setAccess('worker:*', ['call:*']));
-  const worker = start(1, [implement(Shop, { order })]);
+  const worker = start(1, [implement(Shop, { order })], shared(Work));
   const later = await run(work.safe({}, { id: 'later', delayMs: '1h' }));
   await advance(1_000);
   return { ...parts, worker, later, order: client.service(Shop).order };

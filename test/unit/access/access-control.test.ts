@@ -7,12 +7,12 @@ const [ANN, BOB] = [testIdentity('client', 'ann'), testIdentity('client', 'bob')
 describe("access: a node's view of the rules", () => {
   it('grants only directors anything until it has rules', () => {
     const control = new AccessControl();
-    const answers = () => [control.may(ANN, 'call:a.b'), control.includes(ANN, BOB), control.includes(BOB, ANN)];
+    const answers = () => [control.may(ANN, 'call:a.b'), control.may(BOB, 'call:a.b')];
     expect(control.may(testIdentity('director', 'd1'), 'administer')).to.equal(true);
     expect(control.may(testIdentity('worker', 'w1'), 'administer')).to.equal(undefined);
-    expect(answers()).to.eql([undefined, false, false]);
+    expect(answers()).to.eql([undefined, undefined]);
     control.replace({ rules: [{ who: 'client:ann', rights: ['call:*'] }], denied: [] });
-    expect(answers()).to.eql([true, true, false]);
+    expect(answers()).to.eql([true, false]);
   });
 
   it('denies all reported certificates at its endpoints, until the next list replaces them', () => {
@@ -21,7 +21,7 @@ describe("access: a node's view of the rules", () => {
     const denied = () => ['a', 'b', 'c'].filter((fingerprint) => control.isDenied(fingerprint));
     control.replace({ rules: [], denied: ['a'] });
     control.denyAt([{ denyCertificates: (fingerprints) => void lists.push(fingerprints.join('')) }]);
-    expect([['b'], ['c'], ['a', 'c']].map((reported) => control.denyAlso(reported))).to.eql([true, true, false]);
+    expect([['b'], ['c'], ['a', 'c']].map((reported) => control.denyAlso(reported))).to.eql([true, false]);
     expect(denied()).to.eql(['a', 'b', 'c']);
     control.replace({ rules: [], denied: ['b'] });
     expect(denied()).to.eql(['b']);

@@ -31,19 +31,4 @@ describe('access: permissions for Flotilla’s own keys', () => {
       expect(rules.may({ role, id: 'a' }, wanted)).to.equal(isAllowed);
     });
   }
-
-  it('are not included in a client’s wildcards', () => {
-    const rules = new AccessRules([
-      { who: 'client:*', rights: ['read:*'] },
-      { who: 'client:tool', rights: ['read:flotilla/actors/*'] },
-      { who: 'worker:*', rights: ['read:*'] },
-    ]);
-    const client = { role: 'client', id: 'a' } as const;
-    const others = [
-      { role: 'client', id: 'b' },
-      { role: 'client', id: 'tool' },
-      { role: 'worker', id: 'w' },
-    ] as const;
-    expect(others.map((other) => rules.includes(client, other))).to.deep.equal([true, false, false]);
-  });
 });

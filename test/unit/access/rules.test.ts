@@ -149,35 +149,3 @@ describe('access: rules', () => {
     expect(reason('client:web', 'read', 'a'), 'a right without its target').to.equal('INPUT_INVALID');
   });
 });
-
-describe('a certificate that includes another', () => {
-  const [first, second] = [
-    { role: 'client', id: 'first' },
-    { role: 'client', id: 'second' },
-  ] as const;
-  const rulesOf = (ofFirst: string[], ofSecond: string[]) =>
-    new AccessRules([
-      { who: 'client:first', rights: ofFirst },
-      { who: 'client:second', rights: ofSecond },
-    ]);
-
-  it('has each of its permissions', async () => {
-    await fc.assert(
-      fc.property(rule, rule, right, (a, b, parts) => {
-        const [rules, wanted] = [rulesOf(a.rights, b.rights), parts.join('')];
-        expect(rules.includes(second, second)).to.equal(true);
-        if (rules.includes(first, second) && rules.may(second, wanted)) expect(rules.may(first, wanted)).to.equal(true);
-      }),
-    );
-  });
-
-  it('needs a permission for keys to cover a range', () => {
-    const includes = (granted: string) => rulesOf([granted], ['read-range:a..z']).includes(first, second);
-    expect(['read:*', 'read-range:a..z', 'read-range:a..m', 'read-*'].map(includes)).to.deep.equal([
-      true,
-      true,
-      false,
-      false,
-    ]);
-  });
-});

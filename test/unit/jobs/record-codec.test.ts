@@ -6,9 +6,20 @@ const FORMAT_4 =
   'dc001d0301010294a6636c69656e74a3616e6ec4010103de0000c401c00000c0c0c002c0c0c0c0c0c0c0c0c003a164c0c0c00492a93a6964656e74697479ad666c6f74696c6c612d75736572';
 
 describe('job record 4', () => {
-  it('keeps what the handler has read, after the fields of format 3', () => {
+  it('whose handler has read its caller is never shared, also after it was rewritten', () => {
     const record = decodeRecord(Buffer.from(FORMAT_4, 'hex'));
-    expect(record).to.deep.include({ state: 'succeeded', inputDigest: 'd', reads: [':identity', 'flotilla-user'] });
-    expect(Buffer.from(encodeRecord(record)).toString('hex')).to.equal(FORMAT_4);
+    expect(record).to.deep.include({ state: 'succeeded', inputDigest: 'd', sharing: 'never' });
+    expect(decodeRecord(encodeRecord(record))).to.deep.equal(record);
   });
+});
+
+describe('job record 6', () => {
+  for (const sharing of ['declared', 'undeclared', 'never'] as const) {
+    it(`keeps the sharing ${sharing}, with and without progress`, () => {
+      for (const progress of [undefined, Buffer.from([1])]) {
+        const record = { ...decodeRecord(Buffer.from(FORMAT_4, 'hex')), sharing, progress };
+        expect(decodeRecord(encodeRecord(record))).to.deep.equal(record);
+      }
+    });
+  }
 });

@@ -38,6 +38,7 @@ describe('the storage page', () => {
       ['job record', '2'],
       ['job record', '3'],
       ['job record', '4'],
+      ['job record', '5'],
       ['job record', String(RECORD_FORMAT)],
       ['schedule state', '1'],
       ['schedule state', String(SCHEDULE_FORMAT)],

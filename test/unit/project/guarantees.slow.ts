@@ -155,7 +155,7 @@ const TESTS: Readonly<Record<string, readonly Citation[]>> = {
   ],
   'Equal ids do not mix up tenants': [
     ['test/integration/tenants/two-tenants.slow.ts', 'two tenants with the same ids'],
-    ['test/sim/jobs/personal.test.ts', 'a job whose handler reads a header'],
+    ['test/sim/jobs/ownership.test.ts', "a client's job", "a user's job"],
     ['test/sim/actors/own-keys.test.ts', 'cannot be named by a client with the default rule'],
     ['test/unit/rpc/server/withheld-text.test.ts', 'is logged once instead of sent'],
   ],
