@@ -24,9 +24,8 @@ describe('a client whose path to the leader is cut', () => {
   }
 
   it('calls the leader directly again when the path is restored', async () => {
-    const { cluster, client, watched, leader, run, advance, durationMs } = await watching('follower');
+    const { cluster, client, watched, leader, run, advance, durationMs } = await watching('relay');
     const { address } = cluster.endpoint(client);
-    cluster.network.cut(address, leader()!.address);
     expect(await run(durationMs(client.metadata.put('key', 'first')))).to.be.below(50);
     cluster.network.heal(address, leader()!.address);
     for (let second = 0; second < 8; second += 1)

@@ -34,9 +34,9 @@ function writeAll({ work }: Setup): Promise<unknown>[] {
   ];
 }
 
-/** Undoes {@link writeAll} through another client. */
-async function undoAll({ operator, run }: Setup): Promise<void> {
-  const { safe, once, single } = jobs(operator).service(Work);
+/** Undoes {@link writeAll} through another process with the same certificate. */
+async function undoAll({ cluster, operator, run }: Setup): Promise<void> {
+  const { safe, once, single } = jobs(cluster.client('c1')).service(Work);
   for (const { id } of await run(safe.list())) await run(safe.get(id).remove());
   await run(operator.metadata.put('order', 'refunded'));
   await run(once({}, { id: 'remove' }));
@@ -111,17 +111,17 @@ describe('a late copy of a job request changes nothing', () => {
 
   it('if a paused follower holds it during two elections', async () => {
     const { cluster, directors, client, watched, work, direct, leader, lead, run, advance } = await watching('relay');
-    const [operator, first] = [direct(), leader()!];
-    await run(operator.once({}, { id: 'again' }));
+    const [twin, first] = [direct(), leader()!];
+    await run(twin.once({}, { id: 'again' }));
     cluster.pause(watched);
     await run(Promise.all([work.once.get('again').remove(), work.once({}, { id: 'paid', transaction: PAID })]));
-    await run(Promise.all([operator.once({}, { id: 'again' }), operator.once.get('paid').remove()]));
+    await run(Promise.all([twin.once({}, { id: 'again' }), twin.once.get('paid').remove()]));
     await run(client.metadata.put('order', 'refunded'));
     await lead(directors.find((other) => other !== first && other !== watched)!);
     await lead(first);
     cluster.resume(watched);
     await advance(4_000);
-    expect((await run(operator.once.list())).map(({ id }) => id)).to.deep.equal(['again']);
+    expect((await run(twin.once.list())).map(({ id }) => id)).to.deep.equal(['again']);
     expect((await run(client.metadata.get('order')))?.text()).to.equal('refunded');
   });
 
@@ -219,8 +219,8 @@ describe("a client's writes to jobs", () => {
   });
 
   it('are applied once if their replies are lost and another client undoes them', async () => {
-    const { operator, work, run } = await jobCluster();
-    const theirs = jobs(operator).service(Work).once;
+    const { cluster, work, run } = await jobCluster();
+    const theirs = jobs(cluster.client('c1')).service(Work).once;
     await run(work.once({}, { id: 'a' }));
     const cases: [write: () => Promise<unknown>, undo: () => Promise<unknown>][] = [
       [() => work.once.get('a').remove(), () => theirs({}, { id: 'a' })],

@@ -26,8 +26,8 @@ for (const [delay, hold] of Object.entries(DELAYS)) {
     it('revive no removed job, and repeat no transaction', async () => {
       const setup = await watching('relay');
       const { client, work, direct, run, advance } = setup;
-      const operator = direct();
-      await run(operator.once({}, { id: 'duplicate' }));
+      const twin = direct();
+      await run(twin.once({}, { id: 'duplicate' }));
       hold(setup, true);
       const transaction = { do: [{ put: 'order', value: 'paid' }] };
       const submitted = await run(
@@ -39,39 +39,39 @@ for (const [delay, hold] of Object.entries(DELAYS)) {
         ]),
       );
       expect(submitted.map(({ isDuplicate }) => isDuplicate)).to.deep.equal([false, false, true, false]);
-      await run(Promise.all(submitted.map(({ id }) => operator.once.get(id).remove())));
+      await run(Promise.all(submitted.map(({ id }) => twin.once.get(id).remove())));
       await run(client.metadata.put('order', 'refunded'));
       hold(setup, false);
       await advance(4_000);
-      expect(await run(operator.once.list())).to.deep.equal([]);
+      expect(await run(twin.once.list())).to.deep.equal([]);
       expect((await run(client.metadata.get('order')))?.text()).to.equal('refunded');
       expect(setup.warnings.join()).not.to.include('transaction');
       expect(await run(work.once({}, { id: 'named' }))).to.include({ isDuplicate: false });
-      expect(await run(operator.once.list())).to.have.length(1);
+      expect(await run(twin.once.list())).to.have.length(1);
     });
 
     it('revive no job that was removed minutes ago, even if connections outlast the delay', async () => {
       const setup = await watching('relay', 'watched', { transport: { idleTimeoutMs: '10m' } });
       const { work, direct, run, advance } = setup;
-      const operator = direct();
+      const twin = direct();
       hold(setup, true);
       const { id } = await run(work.once({}));
-      await run(operator.once.get(id).remove());
+      await run(twin.once.get(id).remove());
       for (let round = 0; round < 3; round += 1) {
         await advance(31_000);
         // Such requests make the leader forget older ones.
-        const other = await run(operator.once({}));
+        const other = await run(twin.once({}));
         await run(other.remove());
       }
       hold(setup, false);
       await advance(100_000);
-      expect(await run(operator.once.list())).to.deep.equal([]);
+      expect(await run(twin.once.list())).to.deep.equal([]);
     });
 
     it('store nothing after a submit has failed', async () => {
       const setup = await watching('relay');
       const { client, work, direct, run, advance } = setup;
-      const operator = direct();
+      const twin = direct();
       await run(client.metadata.put('lock', 'held'));
       hold(setup, true);
       const transaction = { if: [{ key: 'lock', exists: false }], do: [{ put: 'order', value: 'paid' }] };
@@ -80,29 +80,29 @@ for (const [delay, hold] of Object.entries(DELAYS)) {
       await run(client.metadata.delete('lock'));
       hold(setup, false);
       await advance(4_000);
-      expect(await run(operator.once.list())).to.deep.equal([]);
+      expect(await run(twin.once.list())).to.deep.equal([]);
       expect(await run(client.metadata.get('order'))).to.equal(undefined);
     });
 
     it('undo nothing after the client has repeated them elsewhere', async () => {
       const setup = await watching('relay');
       const { work, direct, run, advance } = setup;
-      const operator = direct();
+      const twin = direct();
       const [removed, cancelled] = await run(work.once.all(['removed', 'cancelled'].map((id) => ({ input: {}, id }))));
       hold(setup, true);
       await run(Promise.all([removed!.remove(), cancelled!.cancel(), work.once.configure({ paused: true })]));
-      await run(Promise.all([operator.once({}, { id: 'removed' }), operator.once.get('cancelled').retry()]));
-      await run(operator.once.configure({ paused: false }));
+      await run(Promise.all([twin.once({}, { id: 'removed' }), twin.once.get('cancelled').retry()]));
+      await run(twin.once.configure({ paused: false }));
       hold(setup, false);
       await advance(4_000);
-      expect((await run(operator.once.list())).map(({ state }) => state)).to.deep.equal(['waiting', 'waiting']);
-      expect(await run(operator.once.configure({}))).to.include({ paused: false });
+      expect((await run(twin.once.list())).map(({ state }) => state)).to.deep.equal(['waiting', 'waiting']);
+      expect(await run(twin.once.configure({}))).to.include({ paused: false });
     });
 
     it('undo no later submit or change of settings', async () => {
       const setup = await watching('relay');
       const { work, direct, run, advance } = setup;
-      const operator = direct();
+      const twin = direct();
       await run(work.once({}, { id: 'again' }));
       hold(setup, true);
       // The submit makes the client look for another director.
@@ -112,14 +112,14 @@ for (const [delay, hold] of Object.entries(DELAYS)) {
         work.once.configure({ paused: true }),
       ]);
       const later = requests.then(() =>
-        Promise.all([operator.once({}, { id: 'again' }), operator.once.configure({ paused: false })]),
+        Promise.all([twin.once({}, { id: 'again' }), twin.once.configure({ paused: false })]),
       );
       await advance(2_000);
       hold(setup, false);
       await run(later);
       await advance(4_000);
       expect(await run(work.once.get('again').status())).to.include({ state: 'waiting' });
-      expect(await run(operator.once.configure({}))).to.include({ paused: false });
+      expect(await run(twin.once.configure({}))).to.include({ paused: false });
     });
   });
 }
@@ -180,8 +180,8 @@ describe('a request that is sent again', () => {
 
   it('stores its job if the duplicate that its first copy has found is gone', async () => {
     const { watched, work, direct, kill, run, advance } = await watching('relay');
-    const operator = direct();
-    await run(operator.once({}, { id: 'x' }));
+    const twin = direct();
+    await run(twin.once({}, { id: 'x' }));
     JobBroker.prototype.handle = function (...args) {
       JobBroker.prototype.handle = handle;
       kill(watched);
@@ -189,9 +189,9 @@ describe('a request that is sent again', () => {
     };
     const submit = work.once({}, { id: 'x' });
     await advance(300);
-    await run(operator.once.get('x').remove());
+    await run(twin.once.get('x').remove());
     expect(await run(submit)).to.include({ isDuplicate: false });
-    expect(await run(operator.once.list())).to.have.length(1);
+    expect(await run(twin.once.list())).to.have.length(1);
   });
 
   it('can be repeated by an interceptor after it has moved and failed', async () => {

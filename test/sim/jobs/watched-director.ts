@@ -21,8 +21,8 @@ export async function watching(role: 'leader' | 'follower' | 'relay', seed = 'wa
   const setLinks = (change: 'cut' | 'heal', director = watched): void => {
     for (const other of directors) if (other !== director) cluster.network[change](director.address, other.address);
   };
-  /** The jobs as an operator sees them who has connected to the leader. */
-  const direct = () => jobs(cluster.client('operator', directors.indexOf(leader()!) + 1)).service(Work);
+  /** The jobs as another process with the client's certificate sees them, which has connected to the leader. */
+  const direct = () => jobs(cluster.client('c1', directors.indexOf(leader()!) + 1)).service(Work);
   /** The virtual time until the promise resolves. */
   const durationMs = async (promise: Promise<unknown>): Promise<number> => {
     const startMs = cluster.clock.nowMs();

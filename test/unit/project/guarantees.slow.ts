@@ -116,6 +116,11 @@ const TESTS: Readonly<Record<string, readonly Citation[]>> = {
     ['test/sim/jobs/unnamed-children.test.ts', 'a child without an id'],
     ['test/sim/jobs/faults.slow.ts', 'a running job'],
   ],
+  'A late copy of a job request changes nothing': [
+    ['test/sim/jobs/late-copies.slow.ts', 'a late copy of a job request changes nothing'],
+    ['test/sim/jobs/invariants.full.ts', 'hold for seed'],
+    ['test/integration/jobs/late-copies.slow.ts', 'the leader rejects a late copy of a job request'],
+  ],
   'An actor has one writer': [
     ['test/sim/actors/invariants.slow.ts', 'are linearizable under kills, pauses, partitions and clock drift'],
     ['test/sim/actors/fencing.test.ts', 'lets a former owner neither save nor clear a state'],
