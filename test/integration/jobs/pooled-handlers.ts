@@ -6,7 +6,7 @@ export const Book = defineService('book', {
   page: unary<number, number>({ idempotent: true, earlierNames: ['leaf'] }),
   reprint: unary<number, number>(),
   cover: unary<void, unknown>(),
-  copies: unary<void, string[]>({ idempotent: true }),
+  copies: unary<void, string>({ idempotent: true }),
 });
 
 export const book = implement(Book, {
@@ -19,9 +19,9 @@ export const book = implement(Book, {
   page: (number) => number + 1,
   reprint: async (input, parent): Promise<number> =>
     (await jobs(parent.client).service(Book).page(input, { id: 'title', parent, matchBy: 'id' })).result(),
-  async copies(_input, parent): Promise<string[]> {
-    const copy = async () => (await jobs(parent.client).service(Book).cover(undefined, { parent })).id;
-    return [await copy(), await copy()];
+  async copies(_input, parent): Promise<string> {
+    const submit = jobs(parent.client).service(Book).cover(undefined, { parent });
+    return await submit.then(({ id }) => id).catch(({ message }) => message);
   },
   cover: (_input, { client }) => client.callWorker('book.leaf', 0),
 });

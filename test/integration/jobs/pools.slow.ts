@@ -31,13 +31,12 @@ describe('jobs', () => {
       expect(await (await cover(undefined)).result()).to.equal(1);
     });
 
-    it(`in ${where} match their children by id with matchBy, and number those without an id`, async () => {
+    it(`in ${where} match their children by id with matchBy, and need an id for one that is not idempotent`, async () => {
       await using cluster = await Cluster.local({ workers: 0, services: [], logger: silentLogger });
       await cluster.addWorker({ services: [service] });
       const { reprint, copies } = jobs(await cluster.client()).service(Book);
       for (const page of [1, 2]) expect(await (await reprint(page)).result()).to.equal(2);
-      const ids = await (await copies(undefined)).result();
-      expect(ids.map((id) => id.split('-').at(-1))).to.deep.equal(['0', '1']);
+      expect(await (await copies(undefined)).result()).to.match(/^a child of book.cover needs an id/);
     });
   }
 });

@@ -262,12 +262,13 @@ describe('a cluster with jobs', () => {
   });
 
   it('fails the jobs of a revoked certificate', async () => {
-    const { cluster, operator, work, run, start, runs } = await jobCluster();
+    const { cluster, operator, run, start, runs } = await jobCluster();
     await run(jobs(cluster.client('thief')).service(Work).safe({}, { id: 'a' }));
     await run(operator.admin.denyCertificate(testIdentity('client', 'thief').fingerprint));
     start();
-    await rejects(run(work.safe.get('a').result()), /is revoked/);
-    await rejects(run(work.safe.get('a').retry()), /is revoked: remove the job/);
+    const job = jobs(operator).service(Work).safe.get('a');
+    await rejects(run(job.result()), /is revoked/);
+    await rejects(run(job.retry()), /is revoked: remove the job/);
     expect(runs).to.deep.equal([]);
   });
 

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import type { Director } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
 import { problemsOf } from '../../support/diagnose.js';
-import { itemsOf, jobCluster } from './job-cluster.js';
+import { itemsOf, jobCluster, shared, Work } from './job-cluster.js';
 
 describe('the problem of stuck jobs', () => {
   async function observed() {
@@ -78,9 +78,9 @@ describe('the problem of stuck jobs', () => {
 });
 
 describe('the filter of a waiting job', () => {
-  it('is shown only to its submitter and to administrators', async () => {
+  it('is shown only to its submitter and to administrators, even if the job is shared', async () => {
     const { cluster, client, operator, work, start, run, advance } = await jobCluster();
-    start();
+    start(1, [], shared(Work));
     await run(work.safe({}, { id: 'secret', filter: 'tenant=acme' }));
     await advance(2_000);
     const views = await run(
