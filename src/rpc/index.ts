@@ -54,6 +54,7 @@ export {
 } from './interceptor.js';
 export { lateImplementation } from './late-implementation.js';
 export { ClassLatency, type ClassLatencySummary, MethodCalls, type MethodLatency } from './latency.js';
+export { withoutInputConsumed } from './messages/consumed-input.js';
 export {
   beginCapture,
   capturedBytes,

@@ -26,7 +26,7 @@ app.post('/albums/:album/photos', async (req, res) => {
     } else {
       const { reason, message, failureId, failedNode } = error;
       console.error(JSON.stringify({ requestId, reason, message, failureId, failedNode }));
-      const status = error.code === 'UNAVAILABLE' || reason === 'OVERLOADED' ? 503 : 500;
+      const status = error.code === 'UNAVAILABLE' || error.code === 'RESOURCE_EXHAUSTED' ? 503 : 500;
       res.status(status).json({ error: 'the photo could not be added', requestId, failureId });
     }
   }

@@ -97,8 +97,9 @@ export const RPC_REASONS = table({
     arrived: 'unknown',
     againstPeer: false,
     passing: 'no',
-    meaning: 'an upload failed after it had consumed an input that cannot be reopened; the code is that of its cause',
-    remedy: 'see the cause; to try again, open the input again from its start, or pass reopenable(() => ...)',
+    meaning:
+      'a call has consumed an input that cannot be reopened; its `cause` is a retryable error, whose code and flag E it keeps',
+    remedy: 'open the input again from its start for a retry, or pass `reopenable(() => ...)`',
   },
   OUTPUT_INVALID: {
     code: 'INTERNAL',

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { RpcError } from '../../base/index.js';
 import type { ClusterClient, WorkerResult } from '../../client/index.js';
-import type { ClusterCallOptions, MethodRef } from '../../rpc/index.js';
+import { type ClusterCallOptions, type MethodRef, withoutInputConsumed } from '../../rpc/index.js';
 import { findMethod, withClient } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK, errorJson, errorLine, type Finish, UsageError } from '../failure.js';
 import { readJson, readJsonLines } from '../input/read-input.js';
@@ -50,6 +50,8 @@ async function runCall(method: string, input: string, flags: CallFlags): Promise
     try {
       const call = { client, method, input, flags, options };
       return flags.all ? await callAll(call, message) : await callOne(call, message);
+    } catch (error) {
+      throw withoutInputConsumed(error);
     } finally {
       process.off('SIGINT', onSignal);
     }

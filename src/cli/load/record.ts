@@ -1,5 +1,6 @@
 import { build, type Histogram, type JsHistogram } from 'hdr-histogram-js';
 import { RpcError } from '../../base/index.js';
+import { withoutInputConsumed } from '../../rpc/index.js';
 
 /** Latencies in milliseconds. */
 export interface Latencies {
@@ -68,7 +69,7 @@ export class LoadRecord {
       if (!this.period.hasStoppedFeeds) this.latencies.add(latencyMs);
       return;
     }
-    const cause = wasStopped ? RpcError.of('DEADLINE', HUNG) : error;
+    const cause = wasStopped ? RpcError.of('DEADLINE', HUNG) : withoutInputConsumed(error);
     const { code, reason, message } = kindOf(cause);
     this.failed += 1;
     this.latencies.addFailure(latencyMs, cause);

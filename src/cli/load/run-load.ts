@@ -2,6 +2,7 @@
 import { performance } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
 import { RpcError } from '../../base/index.js';
+import { withoutInputConsumed } from '../../rpc/index.js';
 import { type LoadPhase, Schedule } from './schedule.js';
 
 export interface LoadPlan {
@@ -148,7 +149,13 @@ class LoadRun {
         const reply = call(nowMs - startMs);
         await (this.plan.graceMs === undefined ? reply : this.makeAbandonable(reply));
       } catch (error) {
-        onEnd({ dueMs, startMs, endMs: this.nowMs(), outcome: outcomeOf(RpcError.from(error)), error });
+        onEnd({
+          dueMs,
+          startMs,
+          endMs: this.nowMs(),
+          outcome: outcomeOf(RpcError.from(withoutInputConsumed(error))),
+          error,
+        });
         break;
       }
       nowMs = this.nowMs();

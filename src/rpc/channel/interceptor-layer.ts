@@ -12,12 +12,16 @@ import type { CallOptions } from '../caller.js';
 import {
   type ClientInterceptor,
   type ClientInvoke,
+  type ClientRequest,
   chainClient,
   hasStreamInput,
   hasStreamResult,
   streamOf,
 } from '../interceptor.js';
-import { iteratorOf } from '../messages/readers.js';
+import { asInputConsumed } from '../messages/consumed-input.js';
+import { END, iteratorOf } from '../messages/readers.js';
+import { Upload } from '../messages/upload.js';
+import { messagesOf } from '../stream-input.js';
 import { NextObserver, withId } from './next-observer.js';
 import { type CallerLifetime, ownStream } from './owned-stream.js';
 
@@ -31,7 +35,9 @@ export function interceptorLayer<Options extends CallOptions>(
   next: ClientInvoke<Options>,
 ): ClientInvoke<Options> {
   const observer = new NextObserver();
-  const intercepted = chainClient([interceptor], (request) => observer.observe(request, next(request)));
+  const intercepted = chainClient([interceptor], (request) =>
+    observer.observe(request, withConsumption(request, next(request))),
+  );
   // An outer interceptor may have replaced the input with one that has no owner yet.
   const start: ClientInvoke<Options> = (request) =>
     hasStreamInput(request.method.definition.kind) ? ownStream(caller, request, intercepted) : intercepted(request);
@@ -45,6 +51,22 @@ export function interceptorLayer<Options extends CallOptions>(
     if (hasReplies) return call.replies(streamOf(started) as AsyncIterable<unknown>);
     return isPromise(started) ? call.wait(started) : started;
   };
+}
+
+/** An interceptor may call `next` again with the same upload until a handler has used it. From then on, its errors are not retryable. */
+function withConsumption({ method, input }: ClientRequest, result: ReturnType<ClientInvoke>): ReturnType<ClientInvoke> {
+  const upload = hasStreamInput(method.definition.kind) ? messagesOf(input) : undefined;
+  if (!(upload instanceof Upload)) return result;
+  const fail = (thrown: unknown): Promise<never> =>
+    Promise.reject(upload.isReplayable ? thrown : asInputConsumed(thrown));
+  if (!hasStreamResult(method.definition.kind)) return isPromise(result) ? result.catch(fail) : result;
+  const replies = iteratorOf(result);
+  const own: AsyncIterableIterator<unknown> = {
+    next: () => Promise.resolve(replies.next()).catch(fail),
+    return: async () => (await replies.return?.()) ?? END,
+    [Symbol.asyncIterator]: () => own,
+  };
+  return own;
 }
 
 /** A client or channel. Its calls are in flight from the first interceptor on, although no connection knows them yet. */

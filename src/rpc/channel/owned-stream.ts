@@ -12,12 +12,13 @@ import {
 } from '../../base/index.js';
 import type { CallOptions } from '../caller.js';
 import { type ClientInvoke, type ClientRequest, hasStreamInput, hasStreamResult } from '../interceptor.js';
+import { asInputConsumed } from '../messages/consumed-input.js';
 import { iteratorOf } from '../messages/readers.js';
 import { CheckedReopenable, isReopenable } from '../messages/reopenable.js';
-import { BARE_BYTES, hasMethod, isBareBytes, isProducer } from '../messages/source-kinds.js';
+import { BARE_BYTES, hasMethod, isBareBytes, isCollection, isProducer } from '../messages/source-kinds.js';
 import { Upload } from '../messages/upload.js';
 import { INTERNAL_PREFIX, type MethodKind } from '../service.js';
-import { type Messages, messagesOf, withMessages } from '../stream-input.js';
+import { isMessages, type Messages, messagesOf, withMessages } from '../stream-input.js';
 import { watchSignals } from './call.js';
 import { CALL_OPTIONS } from './call-options.js';
 
@@ -69,7 +70,8 @@ export function ownStream<Options extends CallOptions>(
 
 /** False for a collection, for a reopenable input, and for one that an outer layer of the call owns. */
 function needsOwner(source: unknown): boolean {
-  return isProducer(source) && !isReopenable(source) && !(source instanceof Upload);
+  const mayBeConsumed = isProducer(source) || (isMessages(source) && !isCollection(source));
+  return mayBeConsumed && !isReopenable(source) && !(source instanceof Upload);
 }
 
 /** The result of a call of any kind that fails before it starts. */
@@ -97,6 +99,7 @@ class StreamOwner {
   private upload: Upload | undefined;
   private callerSignal: AbortSource | undefined;
   private inputError: RpcError | undefined;
+  private hasConsumedInput = false;
 
   /** @throws RpcError `INPUT_INVALID` if the messages lack their first ones */
   takeInput(messages: Messages): Upload {
@@ -135,11 +138,13 @@ class StreamOwner {
     const { inputError } = this;
     // In a pool, the error has come back as a copy.
     const isOfInput = inputError !== undefined && thrown instanceof RpcError && thrown.message === inputError.message;
-    return errorForCaller(isOfInput ? thrown.copy({ cause: inputError.cause }) : thrown);
+    const error = errorForCaller(isOfInput ? thrown.copy({ cause: inputError.cause }) : thrown);
+    return this.hasConsumedInput ? asInputConsumed(error) : error;
   }
 
   /** Ends a call that has not succeeded. Idempotent. */
   readonly end = (): void => {
+    this.hasConsumedInput ||= this.upload?.isOpened === true;
     this.upload?.onFailure();
     this.succeed();
   };

@@ -61,6 +61,11 @@ export class Upload implements AsyncIterable<unknown> {
     return !this.isClosed && (this.kept !== undefined || !this.isRead);
   }
 
+  /** Whether it has touched the program's messages, which another call would then not get whole. */
+  get isOpened(): boolean {
+    return this.source !== undefined;
+  }
+
   /** Whether the attempt reads no further until {@link commit}. */
   get awaitsCommit(): boolean {
     return this.kept !== undefined && this.isAtLimit;
@@ -133,7 +138,7 @@ export class Upload implements AsyncIterable<unknown> {
 
   /** An iterable may start again for each call. But if it does not, a retry would send only its rest. */
   onFailure(): void {
-    if (this.source !== undefined && Symbol.asyncIterator in this.messages) markUsed(this.messages);
+    if (this.isOpened && Symbol.asyncIterator in this.messages) markUsed(this.messages);
   }
 
   private open(onError?: (error: unknown) => void): MessageSource {

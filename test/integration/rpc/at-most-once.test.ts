@@ -62,7 +62,7 @@ describe('an error after a handler has started', () => {
     'an input that the handler’s own channel cannot send': ['INPUT_INVALID', () => client().nested('input')],
     'a later message that fails the schema': ['INPUT_INVALID', () => client().upload(['a', 1 as never])],
     'a later message that is too large': ['MESSAGE_TOO_LARGE', () => client().upload(['a', 'x'.repeat(200_000)])],
-    'an input that fails': ['APPLICATION', () => client().upload(failingInput())],
+    'an input that fails': ['INPUT_CONSUMED', () => client().upload(failingInput())],
     'reply headers that cannot be sent': ['INPUT_INVALID', () => collect(client().replies('header'))],
     'a reply that the client cannot read': [
       'APPLICATION',

@@ -11,6 +11,7 @@ import {
   serverStream,
   serviceClient,
   unary,
+  withoutInputConsumed,
 } from '../../../src/rpc/index.js';
 import { testIdentity, UdpProxy } from '../../../src/testing/index.js';
 import { OverloadWitness } from '../../support/overload-witness.js';
@@ -81,7 +82,8 @@ async function randomCall(client: ReturnType<typeof clientOf>, random: Prng, wit
       }
       expect(read).to.equal(readCount);
     }
-  } catch (error) {
+  } catch (thrown) {
+    const error = withoutInputConsumed(thrown);
     if (!(error instanceof RpcError)) throw error;
     // An overloaded server may shed a call just before its short deadline.
     if (ending === 1 && isShed(error) && witness.sawOverload(witnessed)) return;

@@ -400,7 +400,9 @@ onBothTransports('streaming calls', (world) => {
     const failures = Promise.all([failureOf(reading), failureOf(writing)]);
     await world().until('both handlers', () => server.contexts.length === 2 && server.consumed === 1);
     for (const connection of world().serverEndpoint.connections()) connection.close(0, 'gone');
-    for (const error of await world().run(failures)) {
+    const [ofReading, ofWriting] = await world().run(failures);
+    expect(ofWriting).to.include({ reason: 'INPUT_CONSUMED', maybeExecuted: true, retryable: false });
+    for (const error of [ofReading, ofWriting.cause]) {
       expect(error).to.include({ reason: 'CONNECTION_LOST', maybeExecuted: true, retryable: true });
     }
     await world().until('both signals', () => server.aborts.length === 2);

@@ -2,6 +2,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { expect } from 'chai';
 import { Cluster, type ClusterClient, type RpcError, silentLogger } from '../../../src/index.js';
+import { withoutInputConsumed } from '../../../src/rpc/index.js';
 import { until } from '../../integration/cluster/support.js';
 import { Holder } from './small-heap-program.js';
 
@@ -31,7 +32,7 @@ async function stop(): Promise<void> {
   expect(hasSurvived).to.equal(true);
 }
 
-const reason = (error: RpcError): string => error.reason;
+const reason = (error: RpcError): string => (withoutInputConsumed(error) as RpcError).reason;
 
 describe('a worker with a heap of 256 MiB', () => {
   beforeEach(() => start(256));

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ClusterCallOptions, type ClusterClient, RpcError } from '../../../src/index.js';
+import { withoutInputConsumed } from '../../../src/rpc/index.js';
 import { CallSide, type Progress } from './call-side.js';
 import type { WorkloadCluster } from './cluster.js';
 import { type CallPlan, pauses } from './plan.js';
@@ -64,7 +65,9 @@ export class PlannedCall {
       try {
         await this.attempt(client, options);
         await this.side.checkObserver();
-      } catch (error) {
+      } catch (thrown) {
+        // Each attempt opens its source again.
+        const error = withoutInputConsumed(thrown);
         if (!(error instanceof RpcError)) this.error = String(error);
         else if (error.reason === 'OVERLOADED' && this.caller.received === 0) {
           this.rejections.push(error.message);

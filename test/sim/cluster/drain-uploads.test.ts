@@ -147,7 +147,7 @@ describe('an upload', () => {
 
   it('is not sent again after a handler has read it, whatever the error claims', async () => {
     const { cluster, files, starts } = await twoWorkers();
-    expect((await cluster.run(errorOf(files.regret(reusing(3))))).message).to.equal('busy');
+    expect((await cluster.run(errorOf(files.regret(reusing(3))))).cause).to.include({ message: 'busy' });
     expect(starts).to.have.length(1);
   });
 
@@ -155,7 +155,7 @@ describe('an upload', () => {
     const { cluster, workers, files, starts } = await twoWorkers();
     cluster.crash(workers[0]!);
     const outcomes = await cluster.run(Promise.allSettled([0, 1].map(() => files.storeAgain(reusing(3)))));
-    const reasons = outcomes.flatMap((outcome) => (outcome.status === 'rejected' ? outcome.reason.reason : []));
+    const reasons = outcomes.flatMap((outcome) => (outcome.status === 'rejected' ? outcome.reason.cause.reason : []));
     expect(reasons).to.deep.equal(['CONNECTION_LOST']);
     expect(starts).to.have.length(1);
   });

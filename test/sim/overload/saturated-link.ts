@@ -10,6 +10,7 @@ import {
   serverStream,
   serviceClient,
   unary,
+  withoutInputConsumed,
 } from '../../../src/rpc/index.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
 import type { Worker } from '../../../src/worker/index.js';
@@ -121,7 +122,7 @@ export class SaturatedLink {
     this.calls.push(call);
     void send()
       .catch((error: unknown) => {
-        call.error = RpcError.from(error);
+        call.error = RpcError.from(withoutInputConsumed(error));
       })
       .then(() => {
         call.endedMs = this.clock.nowMs();

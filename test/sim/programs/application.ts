@@ -1,7 +1,7 @@
 import type { Clock, RpcError } from '../../../src/base/index.js';
 import type { ClusterClient } from '../../../src/client/index.js';
 import type { FetchHandler } from '../../../src/http/index.js';
-import { reopenable, type Service } from '../../../src/rpc/index.js';
+import { reopenable, type Service, withoutInputConsumed } from '../../../src/rpc/index.js';
 import type { Machine } from '../whole/machine.js';
 import type { World } from '../whole/world.js';
 import { define } from './definitions.js';
@@ -59,7 +59,7 @@ export class Application {
           : fetchReplies(gateway, script, input, headers, call.httpReply);
       for await (const reply of replies) call.replies.push(reply);
     } catch (error) {
-      call.error = error as RpcError;
+      call.error = withoutInputConsumed(error) as RpcError;
       throw error;
     } finally {
       call.endedMs = this.world.nowMs;

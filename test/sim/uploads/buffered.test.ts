@@ -1,13 +1,15 @@
 import { Readable } from 'node:stream';
 import { expect } from 'chai';
-import { LIMITS, type RpcError } from '../../../src/base/index.js';
-import { clientStream } from '../../../src/rpc/index.js';
+import { LIMITS, RpcError } from '../../../src/base/index.js';
+import { clientStream, withoutInputConsumed } from '../../../src/rpc/index.js';
 import { errorOf } from '../../unit/client/fake-cluster.js';
 import { chunks, photoCluster, stalled } from './photo-cluster.js';
 
 const MiB = 2 ** 20;
 const BUFFERED = { concurrency: 2, bufferBytesMax: MiB };
 const storeWith = (bufferBytesMax: number) => ({ name: 'photos.store', definition: clientStream({ bufferBytesMax }) });
+
+const reasonOfCause = (error: unknown): string => RpcError.from(withoutInputConsumed(error)).reason;
 
 describe('an upload without bufferBytesMax', () => {
   it('waits while slow senders hold the slots', async () => {
@@ -105,7 +107,7 @@ describe('an upload with bufferBytesMax', () => {
   it('survives the death of its worker only if it is idempotent', async () => {
     for (const idempotent of [true, false]) {
       const { cluster, photos, starts, crashRunningWorker } = await photoCluster(2, { ...BUFFERED, idempotent });
-      const outcome = photos.store({ request: 'a', messages: chunks(3) }).catch(({ reason }: RpcError) => reason);
+      const outcome = photos.store({ request: 'a', messages: chunks(3) }).catch(reasonOfCause);
       await crashRunningWorker();
       expect([await cluster.run(outcome), starts.length]).to.deep.equal(
         idempotent ? ['a: 3', 2] : ['CONNECTION_LOST', 1],
@@ -124,9 +126,7 @@ describe('an upload with bufferBytesMax', () => {
   it('limits the memory of a tenant, leaves some for other tenants, and frees it', async () => {
     const { cluster, photos } = await photoCluster(1, BUFFERED);
     const store = (fairnessKey: string, messages: Readable | Iterable<Uint8Array>): Promise<string> =>
-      photos
-        .store({ request: 'a', messages }, { fairnessKey, timeoutMs: 5_000 })
-        .catch(({ reason }: RpcError) => reason);
+      photos.store({ request: 'a', messages }, { fairnessKey, timeoutMs: 5_000 }).catch(reasonOfCause);
     const chunk = Buffer.alloc(MiB - 4_096);
     const fitting = LIMITS.allBufferedUploadBytesMax / 2 / MiB;
     const flood = Array.from({ length: fitting + 10 }, () => {

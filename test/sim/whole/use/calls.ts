@@ -1,4 +1,5 @@
 import { RpcError } from '../../../../src/base/index.js';
+import { withoutInputConsumed } from '../../../../src/rpc/index.js';
 import type { User } from '../client-machine.js';
 import { type Job, Jobs, type Part } from '../worker-machine.js';
 
@@ -76,7 +77,7 @@ export function startCalls(user: User): void {
       if (record.endedMs !== undefined) throw new Error(`the call ${record.id} has two results`);
       record.endedMs = world.clock.nowMs();
       if (error === undefined) return;
-      record.error = RpcError.from(error);
+      record.error = RpcError.from(withoutInputConsumed(error));
       world.checks.callFailed(record);
     };
     const pauseMs = random.float() ** 4 * 100;

@@ -4,6 +4,7 @@ import { LoadRecord } from '../../../../src/cli/load/record.js';
 import { systemLoadClock } from '../../../../src/cli/load/run-load.js';
 import { Schedule } from '../../../../src/cli/load/schedule.js';
 import { RpcError } from '../../../../src/index.js';
+import { asInputConsumed } from '../../../../src/rpc/messages/consumed-input.js';
 import { FakeLoadClock } from './fake-clock.js';
 
 interface Trial {
@@ -42,6 +43,14 @@ async function trial(
 
 describe('a closed-loop load', () => {
   const plan: TestPlan = { concurrency: 4, durationMs: 1_000, ratePerSecond: undefined };
+
+  it('counts an upload that has consumed its input under the cause of its failure', async () => {
+    const rejected = asInputConsumed(RpcError.of('OVERLOADED', 'full')) as RpcError;
+    const { record } = await trial(plan, (call) => (call === 1 ? rejected : 10));
+    expect(record.errorCounts()).to.deep.equal([
+      { code: 'RESOURCE_EXHAUSTED', reason: 'OVERLOADED', count: 1, message: 'full' },
+    ]);
+  });
 
   it('keeps the given number of calls in flight for its duration', async () => {
     const { record, peak, outcome } = await trial(plan, () => 10);
