@@ -34,7 +34,10 @@ export class OpenPacer {
     return await open().finally(() => {
       this.running -= 1;
       this.spacingMs /= 2;
-      this.raiseSpacing(this.health.pausedSince(startMs));
+      const pausedMs = this.health.pausedSince(startMs);
+      this.raiseSpacing(pausedMs);
+      // With one start per iteration, thousands of cheap opens would each cause a write and a new plan.
+      if (pausedMs === 0) this.startNext();
     });
   }
 
@@ -46,15 +49,21 @@ export class OpenPacer {
     let startedMs = 0;
     while (waiting.size + this.running > 0) {
       const nowMs = health.nowMs();
-      const [start] = waiting;
-      if (start !== undefined && (this.running === 0 || nowMs >= startedMs + this.spacingMs)) {
+      if (this.running === 0 || nowMs >= startedMs + this.spacingMs) {
         startedMs = nowMs;
-        start();
+        this.startNext();
       }
       await pause(health, 1);
       this.raiseSpacing(health.nowMs() - nowMs);
     }
     this.isPacing = false;
+  }
+
+  private startNext(): void {
+    const [start] = this.waiting;
+    if (start === undefined) return;
+    this.waiting.delete(start);
+    start();
   }
 
   private raiseSpacing(ms: number): void {

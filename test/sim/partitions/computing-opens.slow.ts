@@ -37,6 +37,10 @@ const closings = ({ events }: PartitionCluster, since = 0) =>
 describe('partitions whose open computes', () => {
   const OPENS: Record<string, Open> = {
     immediately: ({ compute }) => compute(250),
+    'briefly after a read': async ({ wait, compute }) => {
+      await wait(200);
+      compute(60);
+    },
     'after a short read': readAndCompute(20),
     'after a long read': readAndCompute(3_000),
     'between a read and a write': readAndCompute(100, 100),
@@ -104,6 +108,13 @@ describe('partitions whose open only waits', () => {
     addWorker(sim, 'w1', ({ wait }) => wait(1_000));
     await sim.until(() => sim.open().size === 64, 60_000);
     expect(sim.clock.nowMs() - sim.events[0]!.atMs).to.be.below(4_000);
+  });
+
+  it('start together if they take no time', async () => {
+    const sim = await PartitionCluster.start('instant', 64);
+    addWorker(sim, 'w1', () => undefined);
+    await sim.until(() => sim.open().size === 64);
+    expect(new Set(sim.opensSince(0).map(({ atMs }) => atMs)).size).to.equal(1);
   });
 
   it('are not held back by one that hangs', async () => {
