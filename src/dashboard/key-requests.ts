@@ -22,18 +22,17 @@ export async function listKeys(metadata: Metadata, reader: KeyReader, query: URL
   const after = query.get('after');
   // The range ends after the last possible key with this prefix.
   const to = prefix === '' ? undefined : `${prefix}\u{10FFFF}`;
-  let from = after === null ? prefix : `${after}\u0000`;
-  const keys: MetadataEntry[] = [];
-  for (let page = 1; ; page += 1) {
-    const options = { consistency: 'eventual', limit: PAGE_KEYS, timeoutMs: TIMEOUT_MS } as const;
-    const { items, more, revision } = await metadata.range({ from, to }, options);
-    keys.push(...items.filter(({ key }) => reader.mayRead(key)));
-    const last = items.at(-1);
-    if (!more || last === undefined || keys.length > 0 || page === PAGES_MAX) {
-      return { revision, more: more && keys.length > 0, keys: keys.map((entry) => keyView(entry, PREVIEW_BYTES)) };
-    }
-    from = `${last.key}\u0000`;
+  const from = after === null ? prefix : `${after}\u0000`;
+  const options = { consistency: 'eventual', limit: SCANNED_KEYS_MAX, timeoutMs: TIMEOUT_MS } as const;
+  let revision = 0;
+  // Unlike `range`, a page has a bounded size.
+  for await (const page of metadata.pages({ from, to }, options)) {
+    revision = page.revision;
+    const visible = page.items.filter(({ key }) => reader.mayRead(key));
+    const keys = visible.slice(0, PAGE_KEYS).map((entry) => keyView(entry, PREVIEW_BYTES));
+    if (keys.length > 0) return { revision, more: page.more || visible.length > PAGE_KEYS, keys };
   }
+  return { revision, more: false, keys: [] };
 }
 
 /** Reads one key with its value. @throws RpcError `FORBIDDEN` */
@@ -127,8 +126,8 @@ async function bodyOf(request: IncomingMessage): Promise<Uint8Array> {
 }
 
 const PAGE_KEYS = 100;
-/** The maximum number of pages that one request scans for a key that its sender may see. */
-const PAGES_MAX = 20;
+/** The maximum number of keys that one request scans for one that its sender may see. */
+const SCANNED_KEYS_MAX = 2_000;
 const PREVIEW_BYTES = 160;
 const VALUE_BYTES = 64 * 1_024;
 const CARRIAGE_RETURN = 0x0d;

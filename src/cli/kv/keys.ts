@@ -1,5 +1,5 @@
 import { buffer } from 'node:stream/consumers';
-import type { KeySelector, Metadata, MetadataEntry, RangeKeysOptions } from '../../metadata/index.js';
+import type { KeySelector, Metadata, RangeKeysOptions } from '../../metadata/index.js';
 import { withMetadata } from '../connect-client.js';
 import { CommandFailure, EXIT_OK, UsageError } from '../failure.js';
 import type { ConnectFlags } from '../input/shared-options.js';
@@ -31,7 +31,7 @@ export async function runRange(prefix: string | undefined, flags: RangeFlags): P
   }
   await withMetadata(flags, async (metadata) => {
     const { limit, keysOnly, json } = flags;
-    if (!flags.count) return await printPages(metadata, keys, { ...readOptions(flags), limit, keysOnly }, json);
+    if (!flags.count) return await printRange(metadata, keys, { ...readOptions(flags), limit, keysOnly }, json);
     const count = await metadata.count(keys, readOptions(flags));
     if (json) printJson({ count });
     else print(String(count));
@@ -39,22 +39,19 @@ export async function runRange(prefix: string | undefined, flags: RangeFlags): P
   return EXIT_OK;
 }
 
-/** Prints text lines page by page as they arrive, but JSON as one document at the end. */
-async function printPages(
+/** Prints text lines as they arrive, but JSON as one document. */
+async function printRange(
   metadata: Metadata,
   keys: KeySelector,
   options: RangeKeysOptions,
   json: boolean,
 ): Promise<void> {
   const { keysOnly = false } = options;
-  const collected: MetadataEntry[] = [];
-  let end = { revision: 0, more: false };
-  for await (const { items, revision, more } of metadata.pages(keys, options)) {
-    end = { revision, more };
-    if (json) collected.push(...items);
-    else for (const item of items) print(keysOnly ? oneLine(item.key) : entryLine(item));
-  }
-  if (json) printJson({ items: collected.map((item) => entryJson(item, keysOnly)), ...end });
+  if (json) {
+    const { items, revision, more } = await metadata.range(keys, options);
+    printJson({ items: items.map((item) => entryJson(item, keysOnly)), revision, more });
+  } else
+    for await (const item of metadata.entries(keys, options)) print(keysOnly ? oneLine(item.key) : entryLine(item));
 }
 
 export interface PutFlags extends KvFlags {

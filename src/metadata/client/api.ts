@@ -68,7 +68,7 @@ export interface DeleteResult {
 }
 
 export interface RangeKeysOptions extends ReadOptions {
-  /** Maximum number of entries. Default: as many as fit into one reply (2 MiB). */
+  /** Maximum number of entries. Default: all. */
   readonly limit?: number | undefined;
   readonly keysOnly?: boolean | undefined;
 }
@@ -76,9 +76,9 @@ export interface RangeKeysOptions extends ReadOptions {
 export interface RangeResult {
   /** In key order. */
   readonly items: readonly MetadataEntry[];
-  /** More keys follow the last item; `entries` reads them all. */
+  /** More keys follow the last item, because of a `limit` or because this is not the last page. */
   readonly more: boolean;
-  /** The store's revision at the time of the read. A watch that starts at the next revision misses no events. */
+  /** The revision whose state the items show. A watch that starts at the next revision misses no events. */
   readonly revision: number;
 }
 
@@ -88,7 +88,6 @@ export interface MetadataApi {
   readonly heldLeases?: HeldLeases;
   put(key: string, value: MetadataValue, options?: PutOptions): Promise<PutResult>;
   range(keys: KeySelector, options?: RangeKeysOptions): Promise<RangeResult>;
-  entries(keys: KeySelector, options?: RangeKeysOptions): AsyncIterable<MetadataEntry>;
   txn(transaction: Transaction, options?: WriteOptions): Promise<TransactionResult>;
   lease(ttlMs: number, options?: WriteOptions): Promise<MetadataLease>;
   watch(keys: KeySelector, options?: WatchKeysOptions): MetadataWatch;

@@ -7,6 +7,7 @@ import {
   operationError,
   processHealth,
   type Random,
+  RpcError,
 } from '../../base/index.js';
 import { type CallContext, failedStream } from '../../rpc/index.js';
 import type { MetadataBackend } from '../backend.js';
@@ -179,10 +180,23 @@ export class Metadata implements MetadataApi, AsyncDisposable {
     return { revision, deleted: answer.deleted, previous: answer.previous.map((item) => new MetadataEntry(item)) };
   }
 
-  /** Reads the selected entries in key order, as many as fit into one reply. {@link entries} reads any number. */
+  /** Reads the selected entries in key order, at one revision: all of them, or the first `limit`. */
   async range(keys: KeySelector, options: RangeKeysOptions = {}): Promise<RangeResult> {
-    const { answer, revision } = await this.read(keyRangeOf(keys), READ_OPTIONS.read(options), false);
-    return { items: answer.items.map((item) => new MetadataEntry(item)), more: answer.more, revision };
+    return withEntries(await this.readAll(keyRangeOf(keys), READ_OPTIONS.read(options)));
+  }
+
+  private async readAll(range: KeyRange, checked: RangeKeysOptions): Promise<Page> {
+    const deadlineMs = this.clock.nowMs() + this.timeoutOf(checked);
+    for (;;) {
+      try {
+        const pages = await Array.fromAsync(this.readPages(range, checked, deadlineMs));
+        return { ...(pages.at(-1) as Page), items: pages.flatMap(({ items }) => items) };
+      } catch (error) {
+        // The revision of the first page was compacted, or the next director has not reached it. A caller that named none takes any.
+        const { reason } = RpcError.from(error);
+        if (checked.revision || (reason !== 'KV_COMPACTED' && reason !== 'KV_REVISION_FUTURE')) throw error;
+      }
+    }
   }
 
   /** Counts the selected keys. */
@@ -203,10 +217,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
     }
   }
 
-  /**
-   * Reads all selected entries in key order, page by page. All pages show the same state: that of `revision`, or the
-   * latest at the time of the first page.
-   */
+  /** Like {@link range}, but holds only one page in memory. `timeoutMs` applies to each page. */
   entries(keys: KeySelector, options: RangeKeysOptions = {}): AsyncGenerator<MetadataEntry, void, undefined> {
     return entriesOf(this.pages(keys, options));
   }
@@ -214,23 +225,26 @@ export class Metadata implements MetadataApi, AsyncDisposable {
   /** The pages that {@link entries} reads. There is at least one, and all have the same `revision`. */
   pages(keys: KeySelector, options: RangeKeysOptions = {}): AsyncGenerator<RangeResult, void, undefined> {
     try {
-      return withEntries(this.readPages(keyRangeOf(keys), READ_OPTIONS.read(options)));
+      return pagesOf(this.readPages(keyRangeOf(keys), READ_OPTIONS.read(options)));
     } catch (error) {
       return failedStream(error);
     }
   }
 
-  private async *readPages(selected: KeyRange, options: RangeKeysOptions): AsyncGenerator<Page, void, undefined> {
+  /** @param deadlineMs of all pages together, which are then as large as a reply. Default: each has its own timeout */
+  private async *readPages(selected: KeyRange, options: RangeKeysOptions, deadlineMs?: number): AsyncGenerator<Page> {
     let range = selected;
-    // 0 means no limit and the latest revision, as in `range`.
+    // 0 means no limit and the latest revision.
     let left = options.limit || Number.POSITIVE_INFINITY;
-    let revision = options.revision || undefined;
+    let { revision } = options;
     for (;;) {
-      // The first page decides which revision is read; the others read the same one.
-      const atRevision = revision === undefined ? {} : { revision };
-      const reply = await this.read(range, { ...options, ...atRevision, limit: Math.min(left, PAGE_KEYS) }, false);
+      const bounds =
+        deadlineMs === undefined
+          ? { limit: Math.min(left, PAGE_KEYS) }
+          : { limit: left, timeoutMs: deadlineMs - this.clock.nowMs() };
+      const reply = await this.read(range, { ...options, ...bounds, revision }, false);
       const { items, more } = reply.answer;
-      revision ??= reply.revision;
+      revision ||= reply.revision;
       left -= items.length;
       const history = this.host.histories.current;
       yield { items, more, revision };
@@ -404,8 +418,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
   private omittedResults(checked: WriteOptions): OmittedResults {
     const options = readOptionsOf(checked);
     return new OmittedResults({
-      range: async ({ range, limit, revision, keysOnly }) =>
-        (await this.read(range, { ...options, limit, revision, keysOnly }, false)).answer,
+      range: ({ range, limit, revision, keysOnly }) => this.readAll(range, { ...options, limit, revision, keysOnly }),
       count: (range, revision) => this.countRange(range, { ...options, revision }),
       pages: (range, revision) => this.readPages(range, { ...options, revision }),
     });
@@ -437,8 +450,12 @@ export class Metadata implements MetadataApi, AsyncDisposable {
 
 type Page = Omit<RangeResult, 'items'> & { readonly items: readonly KeyValue[] };
 
-async function* withEntries(pages: AsyncIterable<Page>): AsyncGenerator<RangeResult, void, undefined> {
-  for await (const page of pages) yield { ...page, items: page.items.map((item) => new MetadataEntry(item)) };
+function withEntries(page: Page): RangeResult {
+  return { ...page, items: page.items.map((item) => new MetadataEntry(item)) };
+}
+
+async function* pagesOf(pages: AsyncIterable<Page>): AsyncGenerator<RangeResult, void, undefined> {
+  for await (const page of pages) yield withEntries(page);
 }
 
 async function* entriesOf(pages: AsyncIterable<RangeResult>): AsyncGenerator<MetadataEntry, void, undefined> {

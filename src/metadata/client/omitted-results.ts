@@ -9,7 +9,7 @@ type StepReply = TxnOpReply | TxnReply;
 
 /** Reads earlier states of the store. */
 export interface HistoryReader {
-  range(op: RangeOp): Promise<RangeReply>;
+  range(op: RangeOp): Promise<Pick<RangeReply, 'items' | 'more'>>;
   count(range: KeyRange, revision: number): Promise<number>;
   pages(range: KeyRange, revision: number): AsyncIterable<{ readonly items: readonly KeyValue[] }>;
 }
@@ -22,7 +22,7 @@ export class OmittedResults {
     this.history = history;
   }
 
-  /** Returns the answer with all previous entries, and with each read answered as if it were the only one. */
+  /** Returns the answer with all previous entries, and with all that its reads have selected. */
   async complete<Command extends DeleteOp | TxnCommand>(
     command: Command,
     { answer, revision }: ReplyTo<Command>,
@@ -61,8 +61,13 @@ export class OmittedResults {
   private async read(executed: ExecutedCommand, op: RangeOp): Promise<RangeReply> {
     const revision = executed.revisionSeenBy(op);
     if (revision === undefined)
-      throw RpcError.of('KV_TOO_LARGE', 'a read between two writes to its range did not fit into the reply');
-    if (!op.countOnly) return await this.history.range({ ...op, revision });
-    return { type: 'range', items: [], count: await this.history.count(op.range, revision), more: false };
+      throw RpcError.of(
+        'KV_TOO_LARGE',
+        'a get between two writes to its range did not fit into the reply; move it, or give it a limit',
+      );
+    if (op.countOnly)
+      return { type: 'range', items: [], count: await this.history.count(op.range, revision), more: false };
+    const { items, more } = await this.history.range({ ...op, revision });
+    return { type: 'range', items, count: items.length, more };
   }
 }

@@ -31,7 +31,7 @@ export type TxnOperation =
   | { readonly delete: KeySelector; readonly returnPrevious?: boolean | undefined }
   | {
       readonly get: KeySelector;
-      /** Maximum number of entries. */
+      /** Maximum number of entries. Default: all. */
       readonly limit?: number | undefined;
       readonly keysOnly?: boolean | undefined;
       readonly countOnly?: boolean | undefined;

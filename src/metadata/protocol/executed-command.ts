@@ -51,8 +51,8 @@ export function lacksPrevious(op: DeleteOp, reply: DeleteReply): boolean {
 /** Whether the caller of a command has to read some of its results from the history. */
 export function omitsResults(command: KvCommand, answer: KvAnswer): boolean {
   if (command.type === 'delete' && answer.type === 'delete') return lacksPrevious(command, answer);
-  // A read has no item, but `more`, if the transaction's reply was full before it.
-  if (answer.type === 'range') return answer.more && answer.items.length === 0;
+  if (command.type === 'range' && answer.type === 'range')
+    return answer.more && (command.limit === 0 || answer.items.length < command.limit);
   if (command.type !== 'txn' || answer.type !== 'txn') return false;
   const steps = answer.succeeded ? command.thenOps : command.elseOps;
   return answer.replies.some((reply, at) => omitsResults(steps[at] as TxnStep, reply));

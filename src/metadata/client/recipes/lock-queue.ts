@@ -50,12 +50,10 @@ export class LockQueue {
     signal?: AbortSignal,
     needs: readonly string[] = OBSERVE_PERMISSIONS,
   ): Promise<{ readonly entries: readonly MetadataEntry[]; readonly revision: number }> {
-    const { revision } = await this.metadata
-      .range({ prefix: this.prefix }, { limit: 1, signal })
+    const { items, revision } = await this.metadata
+      .range({ prefix: this.prefix }, { signal })
       .catch(this.explain(needs));
-    const entries = await Array.fromAsync(this.metadata.entries({ prefix: this.prefix }, { revision, signal }));
-    entries.sort((a, b) => a.createRevision - b.createRevision);
-    return { entries, revision };
+    return { entries: items.toSorted((a, b) => a.createRevision - b.createRevision), revision };
   }
 
   /**
