@@ -227,7 +227,7 @@ export class ClusterRuntime {
     this.directory = directory;
     this.access = new AccessRecords({ ...deps, metadata, control: deps.access, clock, logger });
     const allSupport = (level: number): boolean => this.allSupport(level);
-    this.guard = new RequestGuard({ machine, random, allSupport, limits: this.access.limits });
+    this.guard = new RequestGuard({ machine, owners: metadata.owners, random, allSupport, limits: this.access.limits });
     const user = new CallingPeer(runtime.identity, ALLOW_ALL);
     const backend = new LocalBackend({ store: metadata, guard: this.guard, user, clock });
     this.userMetadata = new Metadata({ backend, clock, random, logger, loadShedding: deps.loadShedding });

@@ -72,6 +72,7 @@ export type { WatchEvent } from './protocol/watch-event.js';
 export { MetadataService } from './service.js';
 export { implementMetadata } from './store/handlers.js';
 export { KeyLimits, LIMIT_KEYS } from './store/key-limits.js';
+export { OWNER_KEYS } from './store/lease-owners.js';
 export { LocalBackend } from './store/local-backend.js';
 export { type AdmittedRequest, MetadataStore } from './store/metadata-store.js';
 export type { ReplyReader } from './store/reply-budget.js';

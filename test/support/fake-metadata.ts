@@ -2,7 +2,7 @@ import { crc32 } from 'node:zlib';
 import { type Clock, decodeByteList, type NodeId, nodeId, RpcError, silentLogger } from '../../src/base/index.js';
 import { KvMachine, MetadataStore } from '../../src/metadata/index.js';
 import type { HistoryOptions } from '../../src/metadata/store/history-compactor.js';
-import { BatchedReplies } from '../../src/metadata/store/metadata-store.js';
+import { settleList } from '../../src/metadata/store/metadata-store.js';
 import type {
   CommandSettle,
   Consistency,
@@ -119,8 +119,10 @@ export class FakeMember implements ReplicatedGroup {
 
   submitAll(commands: Uint8Array, _count: number, options: ProposeOptions | undefined, settle: CommandSettle): void {
     const list = decodeByteList(commands) ?? [];
-    const replies = new BatchedReplies(list.length, settle);
-    for (const [at, command] of list.entries()) this.submit(command, options, replies.at(at));
+    void settleList(
+      list.map((command) => new Promise((resolve, reject) => this.submit(command, options, { resolve, reject }))),
+      settle,
+    );
   }
 
   async readBarrier(consistency: Consistency, options?: { readonly timeoutMs?: number | undefined }): Promise<void> {

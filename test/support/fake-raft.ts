@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib';
 import { type Clock, decodeByteList, type NodeId, RpcError } from '../../src/base/index.js';
 import { KvMachine } from '../../src/metadata/index.js';
-import { BatchedReplies } from '../../src/metadata/store/metadata-store.js';
+import { settleList } from '../../src/metadata/store/metadata-store.js';
 import type {
   CommandSettle,
   Consistency,
@@ -130,12 +130,25 @@ export class FakeGroup implements ReplicatedGroup {
   }
 
   submit(command: Uint8Array, _options: ProposeOptions | undefined, settle: CommandSettle): void {
+    this.append(command, settle, this.raft.fate(command));
+  }
+
+  /** A list is one entry, so its commands share the fate of the first. */
+  submitAll(commands: Uint8Array, _count: number, _options: ProposeOptions | undefined, settle: CommandSettle): void {
+    const list = decodeByteList(commands) ?? [];
+    const fate = this.raft.fate(list[0] as Uint8Array);
+    void settleList(
+      list.map((command) => new Promise((resolve, reject) => this.append(command, { resolve, reject }, fate))),
+      settle,
+    );
+  }
+
+  private append(command: Uint8Array, settle: CommandSettle, fate: Fate): void {
     const { raft } = this;
     if (!this.leadership.isLeading) {
       settle.reject(RpcError.of('NOT_LEADER', 'this director does not lead'));
       return;
     }
-    const fate = raft.fate(command);
     this.pending.set(settle, command);
     raft.clock.setTimer(raft.commitMs, () => {
       if (!this.pending.delete(settle)) return;
@@ -148,12 +161,6 @@ export class FakeGroup implements ReplicatedGroup {
         else settle.reject(unknown);
       }
     });
-  }
-
-  submitAll(commands: Uint8Array, _count: number, options: ProposeOptions | undefined, settle: CommandSettle): void {
-    const list = decodeByteList(commands) ?? [];
-    const replies = new BatchedReplies(list.length, settle);
-    for (const [at, command] of list.entries()) this.submit(command, options, replies.at(at));
   }
 
   async readBarrier(consistency: Consistency, options?: { readonly timeoutMs?: number | undefined }): Promise<void> {

@@ -101,9 +101,9 @@ export class MetadataCluster {
   }
 
   /** A client that begins with the directors in `known`. Default: all of them. */
-  connect(known: readonly TestDirector[] = this.directors, messageBytesMax?: number): TestClient {
+  connect(known: readonly TestDirector[] = this.directors, messageBytesMax?: number, id?: string): TestClient {
     this.clients += 1;
-    const identity = testIdentity('client', `c${this.clients}`);
+    const identity = testIdentity('client', id ?? `c${this.clients}`);
     const endpoint = this.network.createEndpoint({ identity });
     const { clock, random } = this;
     const open = (target: ConstructorParameters<typeof RpcChannel>[0]['target']) =>
@@ -185,7 +185,7 @@ export class MetadataCluster {
       read: (command: ReadCommand) => store.machine.read(command),
       isBelowLeaseQuota: (owner: number | undefined) => store.machine.isBelowLeaseQuota(owner),
     };
-    const guard = new RequestGuard({ machine, random });
+    const guard = new RequestGuard({ machine, owners: store.owners, random });
     const services = [
       implementMetadata({
         store,

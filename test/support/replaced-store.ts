@@ -39,6 +39,8 @@ export class ReplacedStore {
     this.client = this.clientOf({
       execute: (request, timeoutMs, settle, priority) =>
         this.attempt(settle, (own) => this.history.backend.execute(request, timeoutMs, own, priority)),
+      executeAll: (requests, timeoutMs, settle, priority) =>
+        this.attempt(settle, (own) => this.history.backend.executeAll(requests, timeoutMs, own, priority)),
       range: (request, consistency, timeoutMs, settle) =>
         this.attempt(settle, (own) => this.history.backend.range(request, consistency, timeoutMs, own)),
       watch: (request, signal) => this.watch(request, signal),
@@ -64,7 +66,7 @@ export class ReplacedStore {
     const store = new MetadataStore({ group, machine, clock, logger: silentLogger, ...testMetadataOptions() });
     for (const command of backup) raft.commit(command);
     raft.elect(group);
-    const guard = new RequestGuard({ machine, random, allSupport: () => this.hasOwnedLeases });
+    const guard = new RequestGuard({ machine, owners: store.owners, random, allSupport: () => this.hasOwnedLeases });
     const backend = new LocalBackend({ store, guard, user: new CallingPeer(identity, ALLOW_ALL), clock });
     return { raft, backend, other: this.clientOf(backend) };
   }

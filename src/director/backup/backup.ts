@@ -7,6 +7,7 @@ import {
   KvMachine,
   LIMIT_KEYS,
   type MetadataStore,
+  OWNER_KEYS,
   RESERVED_PREFIX,
 } from '../../metadata/index.js';
 import { VERSION } from '../../node/index.js';
@@ -261,8 +262,8 @@ function corrupt(what: string): FlotillaError {
 }
 
 const IMPORTED_KEYS = { from: `${RESERVED_PREFIX}imported/`, to: `${RESERVED_PREFIX}imported0` };
-/** The reserved keys that a new cluster gets: the rules, the deny list, etcd's accounts, key limits, imported lease IDs and jobs. */
-const KEPT = [ACCESS_KEYS.rules, ACCESS_KEYS.denied, ACCESS_KEYS.etcd, LIMIT_KEYS, IMPORTED_KEYS, JOB_KEYS];
+/** The reserved keys that a new cluster gets: the rules, the deny list, etcd's accounts, key limits, the IDs and owners of leases, and jobs. */
+const KEPT = [ACCESS_KEYS.rules, ACCESS_KEYS.denied, ACCESS_KEYS.etcd, LIMIT_KEYS, IMPORTED_KEYS, OWNER_KEYS, JOB_KEYS];
 const MAGIC = 'flotilla-backup ';
 const FORMAT = 1;
 const FORMAT_WITH_GROUPS = 2;

@@ -33,7 +33,7 @@ export interface WriteOptions extends MetadataCallOptions {
    */
   readonly exactlyOnce?: boolean | undefined;
   /**
-   * Default `normal`. Directors execute `high` writes before other queued writes. Use `low` for imports and other
+   * Default `normal`. Directors execute `high` writes before queued writes to other keys. Use `low` for imports and other
    * background work: it barely affects other writes and never delays locks and leases. It is slower under concurrent
    * writes, so give it a longer `timeoutMs`.
    */

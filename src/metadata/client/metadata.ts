@@ -9,6 +9,7 @@ import {
   type Random,
   RpcError,
 } from '../../base/index.js';
+import type { WritePriority } from '../../raft/index.js';
 import { type CallContext, failedStream } from '../../rpc/index.js';
 import type { MetadataBackend } from '../backend.js';
 import type { DeleteOp, KvCommand, PutOp, RangeOp, TxnCommand } from '../protocol/command.js';
@@ -28,7 +29,7 @@ import type {
 } from './api.js';
 import { bytesOfValue, entryOf, MetadataEntry, type MetadataValue } from './entry.js';
 import type { LeaseHost } from './held-key.js';
-import { Histories } from './history.js';
+import { Histories, NEW_HISTORY } from './history.js';
 import { checkedKey, type KeySelector, keyOf, keyRangeOf } from './keys.js';
 import { MetadataLease } from './lease.js';
 import { MetadataMirror } from './mirror.js';
@@ -38,8 +39,10 @@ import { MetadataElection } from './recipes/election.js';
 import { HeldLeases } from './recipes/held-leases.js';
 import { acquire, type LockOptions, MetadataLock, tryAcquire } from './recipes/lock.js';
 import { LockQueue } from './recipes/lock-queue.js';
+import { CommandBatcher } from './requests/command-batcher.js';
 import { type CommandHost, type CommandRequest, runCommand } from './requests/command-call.js';
 import type { ReplyTo, RunCommand } from './requests/command-reply.js';
+import { KeyOrder, type Ticket } from './requests/key-order.js';
 import { SessionManager } from './requests/session-manager.js';
 import { WriteQueue } from './requests/write-queue.js';
 import { type TakeHost, takeRange } from './take-range.js';
@@ -72,8 +75,8 @@ export type OuterCall = Pick<CallContext, 'remainingMs' | 'signal'>;
  * have the same API.
  *
  * Writes are executed exactly once: if the leader or a connection is lost, a write is retried within the client's
- * session until it times out. If the outcome is still unknown then, the error has `maybeExecuted` set. Reads are
- * linearizable unless they request weaker consistency.
+ * session until it times out. If the outcome is still unknown then, the error has `maybeExecuted` set. Writes to a key
+ * apply in the order of their calls. Reads are linearizable unless they request weaker consistency.
  *
  * Values and options are read when the call is made. An invalid, misspelt or misplaced option fails with `KV_INVALID`.
  *
@@ -119,11 +122,14 @@ export class Metadata implements MetadataApi, AsyncDisposable {
     const newSessions = () => new SessionManager({ backend, clock, logger, run });
     const newQueue = () => new WriteQueue(clock, backend);
     const sessionless = { high: newQueue(), normal: newQueue(), low: newQueue() };
+    const newBatcher = (priority: WritePriority) => new CommandBatcher(backend, priority);
     this.host = {
       backend,
       clock,
       random,
       histories,
+      order: new KeyOrder(),
+      batchers: { high: newBatcher('high'), normal: newBatcher('normal'), low: newBatcher('low') },
       sessions: newSessions(),
       lowSessions: newSessions(),
       sessionless,
@@ -134,6 +140,8 @@ export class Metadata implements MetadataApi, AsyncDisposable {
       this.host.sessions.drop();
       this.host.lowSessions.drop();
       histories.startNew();
+      for (const batcher of Object.values(this.host.batchers))
+        batcher.withdraw(RpcError.of('NOT_CONNECTED', NEW_HISTORY));
     });
   }
 
@@ -396,22 +404,28 @@ export class Metadata implements MetadataApi, AsyncDisposable {
     return runCommand(this.host, { command, retry: 'idempotent', consistency, priority: 'normal', timeoutMs, signal });
   }
 
-  private take(range: KeyRange, checked: WriteOptions): Promise<ReplyTo<DeleteOp>> {
+  private async take(range: KeyRange, checked: WriteOptions): Promise<ReplyTo<DeleteOp>> {
+    const ticket = this.host.order.enter({ type: 'delete', range, returnPrevious: true });
     const host: TakeHost = {
       clock: this.deps.clock,
       histories: this.host.histories,
       omitted: this.omittedResults(checked),
       read: (keys) => this.read(keys, readOptionsOf(checked), false),
-      write: (command) => this.writeWithResults(command, checked),
+      write: (command) => this.writeWithResults(command, checked, ticket),
     };
-    return takeRange(host, range, this.timeoutOf(checked));
+    try {
+      return await takeRange(host, range, this.timeoutOf(checked));
+    } finally {
+      this.host.order.release(ticket);
+    }
   }
 
   private async writeWithResults<Command extends DeleteOp | TxnCommand>(
     command: Command,
     checked: WriteOptions,
+    ticket?: Ticket,
   ): Promise<ReplyTo<Command>> {
-    const reply = await runCommand(this.host, this.writeRequestOf(command, checked));
+    const reply = await runCommand(this.host, { ...this.writeRequestOf(command, checked), ticket });
     return omitsResults(command, reply.answer) ? await this.omittedResults(checked).complete(command, reply) : reply;
   }
 

@@ -345,7 +345,7 @@ export class KvMachine implements StateMachine {
     return mayUseReserve(command);
   }
 
-  /** The concurrent writes of users have no order. */
+  /** A client that needs an order waits for the earlier write. */
   mayBeOvertaken(command: Uint8Array): boolean {
     return isUserRequest(command);
   }

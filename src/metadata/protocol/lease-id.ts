@@ -1,20 +1,15 @@
-import type { NodeId, NodeRole, Random } from '../../base/index.js';
+import { hashId, type NodeId, type NodeRole, type Random } from '../../base/index.js';
 
-/**
- * Identifies the owner of a lease: a 24-bit hash of its role and id. Two identities collide with a probability of one
- * in 16 million.
- */
+/** Identifies the owner of a lease: a 24-bit number that only one identity has; see `LeaseOwners`. */
 export type LeaseOwner = number;
 
-export function leaseOwner({ role, id }: { readonly role: NodeRole; readonly id: NodeId }): LeaseOwner {
-  let hash = 0x811c_9dc5;
-  for (const text of [role, '/', id]) {
-    for (let at = 0; at < text.length; at += 1) hash = Math.imul(hash ^ text.charCodeAt(at), 0x0100_0193);
-  }
-  // The finalizer of MurmurHash3 makes each character affect all bits.
-  hash = Math.imul(hash ^ (hash >>> 16), 0x85eb_ca6b);
-  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2_ae35);
-  return (hash ^ (hash >>> 16)) >>> 8;
+/** The number that an identity gets unless another has it: a hash of its role and id. Leases without an owner record carry it too. */
+export function preferredOwner({ role, id }: { readonly role: NodeRole; readonly id: NodeId }): LeaseOwner {
+  return hashId(`${role}/${id}`) >>> 8;
+}
+
+export function nextOwner(owner: LeaseOwner): LeaseOwner {
+  return (owner + 1) % (OWNED_IDS / NUMBERS);
 }
 
 /**
@@ -31,7 +26,7 @@ export function drawLeaseId(owner: LeaseOwner, random: Random): number {
  * the cluster, which users cannot use anyway, and those that were granted at a command level without owned
  * leases.
  */
-export function mayUseLease(lease: number, owner: LeaseOwner): boolean {
+export function mayUseLease(lease: number, owner: LeaseOwner | undefined): boolean {
   return !isOwnedLease(lease) || ownerOfLease(lease) === owner;
 }
 

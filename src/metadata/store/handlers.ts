@@ -38,28 +38,18 @@ export function implementMetadata(deps: MetadataHandlersDependencies): Implement
       checkBytes(request);
       nameLeader(context);
       const answer = new SingleAnswer();
-      store.submitAdmitted(
-        guard.admit(request, context.peer),
-        new CallReader(context),
-        writeOptionsOf(context),
-        answer,
+      store.owners.identify(context.peer, writeOptionsOf(context), answer, (options) =>
+        store.submitAdmitted(guard.admit(request, context.peer), new CallReader(context), options, answer),
       );
       return answer;
     },
     executeAll: (requests, context) => {
       checkBytes(requests);
-      const check = guard.admitAll(requests, context.peer);
       nameLeader(context);
-      const options = writeOptionsOf(context);
       const answer = new CommandAnswer();
-      const { fingerprint: user } = context.peer;
-      if (check === undefined) store.submitAllAdmitted(requests, user, options, answer);
-      else {
-        store.checkLatest(check, new CallReader(context), options.timeoutMs).then(
-          (timeoutMs) => store.submitAllAdmitted(requests, user, { ...options, timeoutMs }, answer),
-          (error: unknown) => answer.reject(RpcError.from(error)),
-        );
-      }
+      store.owners.identify(context.peer, writeOptionsOf(context), answer, (options) =>
+        store.submitAllAdmitted(guard.admitAll(requests, context.peer), new CallReader(context), options, answer),
+      );
       return answer;
     },
     range: (input, context) => {

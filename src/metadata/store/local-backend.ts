@@ -3,7 +3,7 @@ import type { CommandSettle, WritePriority } from '../../raft/index.js';
 import type { AttemptSettle, MetadataBackend, MetadataWatchRequest } from '../backend.js';
 import type { WatchMessage } from '../protocol/watch-codec.js';
 import { type AskedConsistency, consistencyUnder } from '../read-policy.js';
-import type { AdmittedRequest, MetadataStore } from './metadata-store.js';
+import type { MetadataStore } from './metadata-store.js';
 import type { ReplyReader } from './reply-budget.js';
 import type { MetadataUser, RequestGuard } from './request-guard.js';
 import { watchStream } from './watches/watch-set.js';
@@ -35,14 +35,17 @@ export class LocalBackend implements MetadataBackend {
   }
 
   execute(request: Uint8Array, timeoutMs: number, settle: AttemptSettle, priority: WritePriority): void {
-    let admitted: AdmittedRequest;
-    try {
-      admitted = this.deps.guard.admit(request, this.deps.user);
-    } catch (error) {
-      settle.reject(RpcError.from(error));
-      return;
-    }
-    this.deps.store.submitAdmitted(admitted, this.reader, { timeoutMs, priority, caller: settle }, settle);
+    const { store, guard, user } = this.deps;
+    store.owners.identify(user, { timeoutMs, priority, caller: settle }, settle, (options) =>
+      store.submitAdmitted(guard.admit(request, user), this.reader, options, settle),
+    );
+  }
+
+  executeAll(requests: Uint8Array, timeoutMs: number, settle: AttemptSettle, priority: WritePriority): void {
+    const { store, guard, user } = this.deps;
+    store.owners.identify(user, { timeoutMs, priority, caller: settle }, settle, (options) =>
+      store.submitAllAdmitted(guard.admitAll(requests, user), this.reader, options, settle),
+    );
   }
 
   range(request: Uint8Array, asked: AskedConsistency, timeoutMs: number, settle: CommandSettle): void {

@@ -5,6 +5,7 @@ import { joinAnswer } from '../machine/split-ranges.js';
 import type { KvWatch, KvWatchOptions } from '../machine/watch.js';
 import type { KvCommand, KvRequest, ReadCommand } from '../protocol/command.js';
 import { encodeRequest } from '../protocol/command-codec.js';
+import { decodeRequest } from '../protocol/command-decoder.js';
 import type { KvAnswer, KvReply } from '../protocol/reply.js';
 import { decodeReply } from '../protocol/reply-codec.js';
 import { encodeReply } from '../protocol/reply-encoder.js';
@@ -13,6 +14,7 @@ import type { ReadPolicy } from '../read-policy.js';
 import { isClaimRead } from './claim-read.js';
 import { HistoryCompactor, type HistoryOptions } from './history-compactor.js';
 import { LeaseKeeper, leaseRequestOf, type ToLog } from './lease-keeper.js';
+import { LeaseOwners } from './lease-owners.js';
 import { ReadScheduler } from './read-scheduler.js';
 import { ReplyBudget, type ReplyReader } from './reply-budget.js';
 import { type WriteOptions, WriteWindows } from './write-windows.js';
@@ -80,6 +82,7 @@ export class MetadataStore {
   readonly group: ReplicatedGroup;
   readonly readPolicy: ReadPolicy;
   readonly leases: LeaseKeeper;
+  readonly owners: LeaseOwners;
   private readonly clock: Clock;
   private readonly history: HistoryCompactor;
   /** Schedules users' reads of ranges and history. */
@@ -105,6 +108,7 @@ export class MetadataStore {
     this.replies = new ReplyBudget(clock);
     this.windows = new WriteWindows(clock, deps.uncommittedBytesMax ?? Number.POSITIVE_INFINITY);
     this.leases = new LeaseKeeper({ group, machine, clock, logger, allInheritLeases: this.allInheritLeases });
+    this.owners = new LeaseOwners({ machine, clock, execute: (command, options) => this.execute(command, options) });
     this.history = new HistoryCompactor(
       { machine, clock, logger, execute: (command) => this.execute(command) },
       deps.history,
@@ -197,9 +201,20 @@ export class MetadataStore {
         .then(submit, settle.reject.bind(settle));
   }
 
-  /** Like {@link submitAllEncoded}, but waits for the user's write window. */
-  submitAllAdmitted(requests: Uint8Array, user: string, options: WriteOptions, settle: CommandSettle): void {
-    this.windows.submit(user, this.proposeList, requests, options, settle);
+  /** Like {@link submitAllEncoded}, but waits for the `check` of the guard and the user's write window. */
+  submitAllAdmitted(
+    { request, check }: Pick<AdmittedRequest, 'request' | 'check'>,
+    reader: ReplyReader,
+    options: WriteOptions,
+    settle: CommandSettle,
+  ): void {
+    if (check === undefined) this.windows.submit(reader.user, this.proposeList, request, options, settle);
+    else {
+      this.checkLatest(check, reader, options.timeoutMs).then(
+        (timeoutMs) => this.submitAllAdmitted({ request }, reader, { ...options, timeoutMs }, settle),
+        (error: unknown) => settle.reject(RpcError.from(error)),
+      );
+    }
   }
 
   /** Runs a user's `check` on a state that includes all acknowledged writes. Resolves with the remaining timeout. */
@@ -227,11 +242,23 @@ export class MetadataStore {
     else this.group.submitAll(requests, count, options, new Submission(this, requests, true, options, settle));
   }
 
-  /** Submits the requests of a list one by one. */
+  /** Submits the puts of a list separately. They may then be reordered or lost, so each waits for the one before it to its key. */
   submitEach(requests: Uint8Array, options: ProposeOptions | undefined, settle: CommandSettle): void {
-    const list = decodeByteList(requests) ?? [];
-    const replies = new BatchedReplies(list.length, settle);
-    for (const [at, request] of list.entries()) this.submitEncoded(request, options, replies.at(at));
+    const endMs = options?.timeoutMs && this.clock.nowMs() + options.timeoutMs;
+    const latest = new Map<string | undefined, Promise<Uint8Array>>();
+    const replies = (decodeByteList(requests) ?? []).map((request) => {
+      const submit = (): Promise<Uint8Array> => {
+        const timeoutMs = endMs && Math.max(1, endMs - this.clock.nowMs());
+        return new Promise((resolve, reject) =>
+          this.submitEncoded(request, { ...options, timeoutMs }, { resolve, reject }),
+        );
+      };
+      const key = keyOfPut(request);
+      const reply = latest.get(key)?.then(submit) ?? submit();
+      latest.set(key, reply);
+      return reply;
+    });
+    void settleList(replies, settle);
   }
 
   /**
@@ -401,6 +428,16 @@ class Submission implements CommandSettle {
   }
 }
 
+/** Returns `undefined` for a malformed request, which the state machine rejects. */
+function keyOfPut(request: Uint8Array): string | undefined {
+  try {
+    const { command } = decodeRequest(request);
+    return command.type === 'put' ? command.key : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
 /** Approximate time to compress and send a reply. */
 function sendingMs(reply: Uint8Array | undefined): number {
   return (reply?.length ?? 0) / SENT_BYTES_PER_MS;
@@ -452,46 +489,15 @@ function checkKeys(keys: readonly string[]): void {
     );
 }
 
-/** Waits for the results of several commands, and settles once: with the list of all replies, or with an error. */
-export class BatchedReplies {
-  private readonly replies: (Uint8Array | undefined)[];
-  private readonly settle: CommandSettle;
-  private left: number;
-  private error: RpcError | undefined;
-  /** A command was executed, or may have been. */
-  private isExecuted = false;
-
-  /** @param count at least one */
-  constructor(count: number, settle: CommandSettle) {
-    this.replies = new Array<Uint8Array | undefined>(count).fill(undefined);
-    this.left = count;
-    this.settle = settle;
-  }
-
-  /** Receives the result of the command at position `position`. */
-  at(position: number): CommandSettle {
-    return {
-      resolve: (reply) => {
-        this.replies[position] = reply;
-        this.isExecuted = true;
-        this.settleIfDone();
-      },
-      reject: (error) => {
-        // A "not executed" error must not be reported for a batch in which other commands may have been executed.
-        if (this.error === undefined || error.maybeExecuted) this.error = error;
-        this.isExecuted ||= error.maybeExecuted;
-        this.settleIfDone();
-      },
-    };
-  }
-
-  private settleIfDone(): void {
-    this.left -= 1;
-    if (this.left > 0) return;
-    const { error, replies, settle } = this;
-    if (error === undefined) settle.resolve(encodeByteList(replies as Uint8Array[]));
-    else settle.reject(this.isExecuted && !error.maybeExecuted ? partlyExecuted(error) : error);
-  }
+/** Waits for the results of several commands, and settles with the list of all replies, or with an error. */
+export async function settleList(pending: readonly Promise<Uint8Array>[], settle: CommandSettle): Promise<void> {
+  const results = await Promise.allSettled(pending);
+  const replies = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
+  const errors = results.flatMap((result) => (result.status === 'rejected' ? [RpcError.from(result.reason)] : []));
+  // A "not executed" error must not be reported for a batch in which other commands may have been executed.
+  const error = errors.find(({ maybeExecuted }) => maybeExecuted) ?? errors[0];
+  if (error === undefined) settle.resolve(encodeByteList(replies));
+  else settle.reject(replies.length > 0 && !error.maybeExecuted ? partlyExecuted(error) : error);
 }
 
 function partlyExecuted(error: RpcError): RpcError {

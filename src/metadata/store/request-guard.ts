@@ -1,4 +1,5 @@
 import {
+  assert,
   BYTE_LIST_HEAD_BYTES,
   isWithin,
   LIMITS,
@@ -27,7 +28,7 @@ import {
 import { encodeRequest } from '../protocol/command-codec.js';
 import { decodeRequest } from '../protocol/command-decoder.js';
 import { ALL_KEYS, isSingleKey, singleKey } from '../protocol/key-value.js';
-import { drawLeaseId, isOwnedLease, type LeaseOwner, leaseOwner, mayUseLease } from '../protocol/lease-id.js';
+import { drawLeaseId, isOwnedLease, type LeaseOwner, mayUseLease } from '../protocol/lease-id.js';
 import { CommandRejection } from '../protocol/rejection.js';
 import { asBuffer, countPuts, sessionOfPut } from '../protocol/request-bytes.js';
 import {
@@ -38,6 +39,7 @@ import {
 } from '../protocol/required-permissions.js';
 import { lookedUpKeys, MANY_KEYS, replySizeOf } from './command-cost.js';
 import type { KeyLimits } from './key-limits.js';
+import type { LeaseOwners } from './lease-owners.js';
 import type { AdmittedRequest } from './metadata-store.js';
 
 export interface RequestGuardDependencies {
@@ -52,6 +54,8 @@ export interface RequestGuardDependencies {
     | 'range'
     | 'read'
   >;
+  /** A user without a number owns no lease, and must get one before it is granted any. */
+  readonly owners: Pick<LeaseOwners, 'find'>;
   /** Generates lease ids, so it must be unpredictable. */
   readonly random: Random;
   /**
@@ -83,7 +87,6 @@ export interface MetadataUser {
  */
 export class RequestGuard {
   private readonly deps: RequestGuardDependencies;
-  private readonly owners = new WeakMap<MetadataUser, LeaseOwner>();
 
   constructor(deps: RequestGuardDependencies) {
     this.deps = deps;
@@ -105,7 +108,7 @@ export class RequestGuard {
       if (split === undefined) return { request, replyBytes, check };
       return { request: encodeRequest({ ...decoded, command: split }), replyBytes, check, unsplit: command };
     }
-    const owned = encodeRequest({ ...decoded, command: this.withOwner(command, this.ownerOf(user)) });
+    const owned = encodeRequest({ ...decoded, command: this.withOwner(command, user) });
     return { request: owned, replyBytes: 0 };
   }
 
@@ -129,7 +132,7 @@ export class RequestGuard {
       !command.key.startsWith(OWN_PREFIX) &&
       user.may('write:*');
     if (!isPlain) {
-      const owner = this.ownerOf(user);
+      const owner = this.deps.owners.find(user);
       for (const lease of leasesOf(command)) checkLease(lease, owner);
       demandPermissions(command, user);
       checkQueueWrites(command, user, owner);
@@ -164,16 +167,11 @@ export class RequestGuard {
     );
   }
 
-  /**
-   * Checks all requests of a list (`encodeByteList`).
-   *
-   * @returns as `AdmittedRequest.check`
-   * @throws RpcError `FORBIDDEN`, `KV_FULL`
-   */
-  admitAll(requests: Uint8Array, user: MetadataUser): (() => void) | undefined {
+  /** Checks all requests of a list (`encodeByteList`). @throws RpcError `FORBIDDEN`, `KV_FULL` */
+  admitAll(requests: Uint8Array, user: MetadataUser): Pick<AdmittedRequest, 'request' | 'check'> {
     const list = asBuffer(requests);
     const count = countPuts(list);
-    if (count === undefined || count > LIMITS.kvSessionCommandsMax) return undefined; // The store rejects such a list.
+    if (count === undefined || count > LIMITS.kvSessionCommandsMax) return { request: requests }; // The store rejects it.
     const commands: KvCommand[] = [];
     let at = BYTE_LIST_HEAD_BYTES;
     for (let left = count; left > 0; left -= 1) {
@@ -182,7 +180,7 @@ export class RequestGuard {
       if (request !== undefined) commands.push(request.command);
       at = end;
     }
-    return leaseKeysCheck(this.deps.machine, commands, user);
+    return { request: requests, check: leaseKeysCheck(this.deps.machine, commands, user) };
   }
 
   /** Checks a range that is read without a log entry. @throws RpcError `FORBIDDEN` */
@@ -199,7 +197,7 @@ export class RequestGuard {
 
   /** Returns the decoded request, unless it is malformed or a put that can be checked without decoding it. */
   private check(bytes: Buffer, from: number, to: number, user: MetadataUser): KvRequest | undefined {
-    const owner = this.ownerOf(user);
+    const owner = this.deps.owners.find(user);
     const { limits } = this.deps;
     const session = limits?.isEmpty !== false && user.may('write:*') ? sessionOfPut(bytes, from, to) : -1;
     if (session >= 0) {
@@ -244,8 +242,10 @@ export class RequestGuard {
     return bytes <= SMALL_BYTES ? 0 : bytes;
   }
 
-  private withOwner(command: KvCommand & { readonly ttlMs: number }, owner: LeaseOwner): KvCommand {
-    const { machine, random, allSupport } = this.deps;
+  private withOwner(command: KvCommand & { readonly ttlMs: number }, user: MetadataUser): KvCommand {
+    const { machine, owners, random, allSupport } = this.deps;
+    const owner = owners.find(user);
+    assert(owner !== undefined, 'an owner number for a grant');
     const { ttlMs } = command;
     this.checkLeases(owner);
     const isKnown = machine.hasOwnedLeases || machine.level >= OWNERS_LEVEL || allSupport?.(OWNERS_LEVEL) === true;
@@ -261,18 +261,9 @@ export class RequestGuard {
       'this certificate has reached its share of the leases; the rest are reserved for others',
     );
   }
-
-  private ownerOf(user: MetadataUser): LeaseOwner {
-    let owner = this.owners.get(user);
-    if (owner === undefined) {
-      owner = leaseOwner(user);
-      this.owners.set(user, owner);
-    }
-    return owner;
-  }
 }
 
-function checkLease(lease: number, owner: LeaseOwner): void {
+function checkLease(lease: number, owner: LeaseOwner | undefined): void {
   if (mayUseLease(lease, owner)) return;
   throw RpcError.of('FORBIDDEN', `lease or session ${lease} belongs to another certificate`);
 }
@@ -289,7 +280,7 @@ function demandPermissions(command: KvCommand, user: MetadataUser): void {
  *
  * @throws RpcError `FORBIDDEN`
  */
-function checkQueueWrites(command: KvCommand, user: MetadataUser, owner: LeaseOwner): void {
+function checkQueueWrites(command: KvCommand, user: MetadataUser, owner: LeaseOwner | undefined): void {
   if (command.type === 'txn') {
     for (const step of [...command.thenOps, ...command.elseOps]) checkQueueWrites(step, user, owner);
   }

@@ -6,7 +6,7 @@ import type { KvCommand } from '../../../src/metadata/protocol/command.js';
 import { encodeRequest } from '../../../src/metadata/protocol/command-codec.js';
 import { decodeRequest } from '../../../src/metadata/protocol/command-decoder.js';
 import type { KeyRange } from '../../../src/metadata/protocol/key-value.js';
-import { drawLeaseId, leaseOwner, mayUseLease } from '../../../src/metadata/protocol/lease-id.js';
+import { drawLeaseId, mayUseLease, preferredOwner } from '../../../src/metadata/protocol/lease-id.js';
 import { countPuts } from '../../../src/metadata/protocol/request-bytes.js';
 import { requiredPermissions } from '../../../src/metadata/protocol/required-permissions.js';
 import { leasesOf, RequestGuard } from '../../../src/metadata/store/request-guard.js';
@@ -15,7 +15,7 @@ import { decoded } from '../engine/decoded.js';
 import { COMMANDS } from './metadata-command.js';
 
 const random = new Prng('guard');
-const guard = new RequestGuard({ machine: new KvMachine(() => 0), random });
+const guard = new RequestGuard({ machine: new KvMachine(() => 0), owners: { find: preferredOwner }, random });
 const access = new AccessControl();
 access.replace({
   denied: [],
@@ -31,7 +31,7 @@ const USERS = ['all', 'some'].map(
 /** The first byte chooses the user, and whether a list follows. */
 export function seeds(): Uint8Array[] {
   return USERS.flatMap((user, at) => {
-    const session = { id: drawLeaseId(leaseOwner(user), random), sequence: 2, acknowledged: 1 };
+    const session = { id: drawLeaseId(preferredOwner(user), random), sequence: 2, acknowledged: 1 };
     const requests = COMMANDS.map((command) => encodeRequest({ command, origin: 'user', session }));
     const list = encodeByteList([requests[0] as Uint8Array, requests[0] as Uint8Array]);
     return [Buffer.of(at + 2, ...list), ...requests.map((request) => Buffer.of(at, ...request))];
@@ -53,7 +53,7 @@ export function fuzz(data: Buffer): void {
     const request = decoded(['KV_INVALID', 'KV_TOO_LARGE'], () => decodeRequest(each));
     if (request === undefined) continue;
     for (const lease of [request.session?.id ?? 0, ...leasesOf(request.command)])
-      ok(mayUseLease(lease, leaseOwner(user)), 'the lease of another identity was admitted');
+      ok(mayUseLease(lease, preferredOwner(user)), 'the lease of another identity was admitted');
     for (const right of rightsOf(request.command)) ok(user.may(right), 'a command without its right was admitted');
   }
 }

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { Cluster, type Director, type Metadata } from '../../../src/index.js';
 import { PATIENT_TIMEOUTS } from '../../process/cli/timeouts.js';
+import { countRange, fillRange, IN_ORDER, RANGE_KEYS, writeInOrder } from './store-rules.js';
 
 describe('metadata of three directors', () => {
   let cluster: Cluster;
@@ -31,6 +32,18 @@ describe('metadata of three directors', () => {
     await first.release();
     await using second = await waiting;
     expect(second.fencingToken).to.be.above(first.fencingToken);
+  });
+
+  it('applies the writes to a key in the order of their calls at any size, at a client and at every director', async () => {
+    for (const [at, metadata] of [await metadataOf(), ...cluster.directors.map((each) => each.metadata)].entries())
+      expect(await writeInOrder(metadata, `order/${at}/`), `writer ${at}`).to.deep.equal(IN_ORDER);
+  });
+
+  it('returns all of a range that exceeds one reply, at a client and at every director', async () => {
+    const writer = await metadataOf();
+    await fillRange(writer, 'whole/');
+    for (const metadata of [writer, ...cluster.directors.map((each) => each.metadata)])
+      expect(await countRange(metadata, 'whole/')).to.deep.equal([RANGE_KEYS, RANGE_KEYS]);
   });
 
   // This test comes last, because it leaves only two directors.

@@ -48,8 +48,8 @@ describe('a transaction whose results exceed one message', () => {
   const replace = { put: 'c/0', value: '', returnPrevious: true };
 
   for (const [name, operations, counts] of [
-    ['the entries of its deletes', [get('a/'), take('b/'), take('c/')], [3, 4, 4]],
-    ['its reads and the entry that it replaces', [get('a/'), get('b/'), replace], [3, 3, 1]],
+    ['the entries of its deletes', [get('a/'), take('b/'), take('c/')], [4, 4, 4]],
+    ['its reads and the entry that it replaces', [get('a/'), get('b/'), replace], [4, 4, 1]],
   ] as const) {
     it(`returns ${name}`, async () => {
       const cluster = new SimulatedCluster('large transaction');

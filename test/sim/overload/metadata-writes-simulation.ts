@@ -11,6 +11,8 @@ export interface WriteProgram {
   /** Between 0 and 1. Scales the disks' latency, or the duration of a stall or pause. */
   readonly severity: number;
   readonly clients: number;
+  /** Each client writes this many keys round-robin. */
+  readonly keys: number;
   readonly perSecond: number;
   readonly sizeBytes: number;
   readonly timeoutMs: number;
@@ -27,6 +29,7 @@ export async function simulateWrites(seed: number, given: Partial<WriteProgram> 
     perSecond: pick(20, 50),
     sizeBytes: pick(10, 500, 2_000),
     timeoutMs: pick(1_000, 3_000, 10_000),
+    keys: pick(1, 1_000),
     ...given,
   };
   const shedding = await countSuccesses(seed, program, true);
@@ -41,17 +44,22 @@ export async function countSuccesses(seed: number, program: WriteProgram, loadSh
   await cluster.run(Promise.all(clients.map(({ metadata }) => metadata.put('key', ''))));
   cluster.clock.setTimer(500, () => beginFault(cluster, directors, program));
 
-  const writes = clients.map((): Promise<number | undefined>[] => []);
+  /** The revisions of one client's writes to one key. */
+  const writes = new Map<string, Promise<number | undefined>[]>();
   for (let at = 0; at < program.perSecond * SECONDS; at += 1) {
     const { metadata } = clients[at % clients.length]!;
-    const put = metadata.put('key', new Uint8Array(program.sizeBytes), { timeoutMs: program.timeoutMs });
-    writes[at % clients.length]!.push(put.then(({ revision }) => revision).catch(() => undefined));
+    const put = metadata.put(`key ${at % program.keys}`, new Uint8Array(program.sizeBytes), {
+      timeoutMs: program.timeoutMs,
+    });
+    writes
+      .getOrInsert(`${at % clients.length} ${at % program.keys}`, [])
+      .push(put.then(({ revision }) => revision).catch(() => undefined));
     await cluster.clock.advance(1_000 / program.perSecond);
   }
 
   let successes = 0;
-  for (const ofClient of writes) {
-    const revisions = (await cluster.run(Promise.all(ofClient))).filter((revision) => revision !== undefined);
+  for (const ofKey of writes.values()) {
+    const revisions = (await cluster.run(Promise.all(ofKey))).filter((revision) => revision !== undefined);
     const overtaken = revisions.filter((revision, at) => revision >= (revisions[at + 1] ?? Number.POSITIVE_INFINITY));
     expect(overtaken, `writes keep their order in ${JSON.stringify(program)}`).to.deep.equal([]);
     successes += revisions.length;

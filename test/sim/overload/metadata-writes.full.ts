@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { InFlightLimit } from '../../../src/metadata/client/requests/in-flight-limit.js';
-import { WriteOrder } from '../../../src/metadata/client/requests/write-order.js';
+import { Ticket } from '../../../src/metadata/client/requests/key-order.js';
 import { type Mutant, violationOf } from '../mutation.js';
 import { around } from '../queue/mutants.js';
 import { simulateWrites, type WriteProgram } from './metadata-writes-simulation.js';
@@ -11,14 +11,22 @@ const SEEDS = Number(process.env.OVERLOAD_SEEDS ?? 10);
 
 const MUTANTS: readonly (Mutant & { readonly program: Partial<WriteProgram> })[] = [
   {
-    name: 'retries a write behind those that wait',
-    program: { fault: 'expiredSessions', severity: 1, clients: 1, perSecond: 50, timeoutMs: 10_000 },
+    name: 'sends a write while an earlier one to its key is unanswered',
+    program: { fault: 'stalledDisks', severity: 0.75, clients: 1, keys: 1, perSecond: 50, timeoutMs: 10_000 },
     breaks: /writes keep their order/,
-    install: () => around(WriteOrder, 'putBack', (order, _proceed, write) => order.push(write)),
+    install: () => around(Ticket, 'follow', () => undefined),
   },
   {
     name: 'takes every timeout for a congestion',
-    program: { fault: 'slowDisks', severity: 0.75, clients: 1, perSecond: 50, sizeBytes: 500, timeoutMs: 1_000 },
+    program: {
+      fault: 'slowDisks',
+      severity: 0.75,
+      clients: 1,
+      keys: 1_000,
+      perSecond: 50,
+      sizeBytes: 500,
+      timeoutMs: 1_000,
+    },
     breaks: /shedding does no harm/,
     install: () =>
       around(InFlightLimit, 'onTimeout', (limit, proceed) => {

@@ -18,7 +18,7 @@ async function overloadStore(options: Options) {
   const errors: RpcError[] = [];
   for (let step = 0; step < 80; step += 1) {
     client.metadata
-      .put('key', new Uint8Array(8_000), { timeoutMs: 100 })
+      .put(`key ${step}`, new Uint8Array(8_000), { timeoutMs: 100 })
       .catch((error: RpcError) => errors.push(error));
     await cluster.clock.advance(10);
   }
@@ -32,13 +32,15 @@ describe('overload: writes to the key-value store', () => {
     expect(client.stats().callsShed).to.be.above(0).and.equal(errors.filter(isShed).length);
   });
 
-  const program = { severity: 0.75, clients: 1, perSecond: 20, sizeBytes: 500 };
+  const program = { severity: 0.75, clients: 1, keys: 1, perSecond: 20, sizeBytes: 500 };
 
-  it('succeed as often as without shedding if the disks are slow', () =>
-    simulateWrites(1, { ...program, fault: 'slowDisks', timeoutMs: 1_000 }));
+  for (const keys of [1, 1_000]) {
+    it(`succeed as often as without shedding if the disks are slow (${keys} keys)`, () =>
+      simulateWrites(1, { ...program, keys, fault: 'slowDisks', timeoutMs: 1_000 }));
+  }
 
   it('stay at a slow leader although some time out', async () => {
-    const slow = { ...program, fault: 'slowDisks', perSecond: 50, timeoutMs: 1_000 } as const;
+    const slow = { ...program, fault: 'slowDisks', keys: 1_000, perSecond: 50, timeoutMs: 1_000 } as const;
     // Of 300 writes, 25 precede the fault. A client that moves its writes after each timeout completes hardly any others.
     expect(await countSuccesses(1, slow, false)).to.be.above(100);
   });
@@ -58,7 +60,7 @@ describe('overload: writes to the key-value store', () => {
     });
     const puts: Promise<unknown>[] = [];
     for (let step = 0; step < 8; step += 1) {
-      puts.push(metadata.put('key', ''));
+      puts.push(metadata.put(`key ${step}`, ''));
       await cluster.clock.advance(2);
     }
     await cluster.run(Promise.all(puts)).finally(restore);

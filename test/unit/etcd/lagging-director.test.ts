@@ -39,7 +39,7 @@ function follower() {
   const clock = new SimulatedClock();
   const host = {
     store: { machine, group, submitAdmitted, watch: watchOf(machine) },
-    guard: new RequestGuard({ machine, random: systemRandom }),
+    guard: new RequestGuard({ machine, owners: { find: () => undefined }, random: systemRandom }),
     node: 'd1',
     clusterId: 'cluster',
     accounts: () => ({ isEnabled }),

@@ -7,10 +7,28 @@ import {
   listItemEnd,
   RpcError,
 } from '../../../base/index.js';
+import type { WritePriority } from '../../../raft/index.js';
 import { LANE_PAYLOAD_MAX } from '../../../rpc/index.js';
 import { queueMicrotask } from '../../../system/index.js';
-import type { AttemptSettle, SharedPut } from '../../backend.js';
+import type { AttemptSettle, MetadataBackend } from '../../backend.js';
 import { COMMAND_RETRIES } from './command-reply.js';
+
+/** A put that may be batched with others; see `countPuts`. */
+export interface SharedPut extends AttemptSettle {
+  /** Upper bound for the length of the encoded request. */
+  readonly sizeBytes: number;
+  readonly timeoutMs: number;
+  /** The puts of a batch share their session, so that its expiry rejects them all. */
+  readonly sessionId: number;
+  /** Appends the encoded request to `to`. @throws RpcError `KV_INVALID` */
+  write(to: ByteWriter): void;
+  /** Called before the put is sent in a call that may outlast it. It must then time out by itself. */
+  watchDeadline(): void;
+  /** Like `resolve`, for the reply in bytes `from` to `to` of `replies`. */
+  resolveFrom(replies: Uint8Array, from: number, to: number): void;
+  /** @param isOfBatch the call had other puts too */
+  reject(error: RpcError, isOfBatch?: boolean): void;
+}
 
 /**
  * Batches the puts of one event-loop iteration into one call, because a call costs the client and the leader several
@@ -18,37 +36,64 @@ import { COMMAND_RETRIES } from './command-reply.js';
  * code that issued the puts.
  */
 export class CommandBatcher {
-  private readonly owner: BatcherOwner;
+  private readonly backend: Pick<MetadataBackend, 'execute' | 'executeAll'>;
+  private readonly priority: WritePriority;
   private puts: SharedPut[] = [];
   /** The encoded requests (`encodeByteList`). The leading count is filled in when the batch is sent. */
   private readonly list = new ByteWriter(LIMITS.laneFrameBytesMax);
-  /** The shortest and the longest timeout of the batched puts. */
+  /** The bounds of the whole timeouts of the batched puts, and of the time that they have left. */
+  private timeoutMinMs = 0;
+  private timeoutMaxMs = 0;
   private shortestMs = 0;
   private longestMs = 0;
+  private sessionId = 0;
 
-  constructor(owner: BatcherOwner) {
-    this.owner = owner;
+  constructor(backend: CommandBatcher['backend'], priority: WritePriority) {
+    this.backend = backend;
+    this.priority = priority;
   }
 
-  /** @throws RpcError `KV_INVALID` when the put cannot be encoded; then nothing was added */
-  add(put: SharedPut, timeoutMs: number): void {
-    if (!this.fits(put, timeoutMs)) this.send();
+  /** Identifies the batch that has not been sent yet. */
+  get batch(): object {
+    return this.puts;
+  }
+
+  /**
+   * @param leftMs what remains of the put's timeout
+   * @throws RpcError `KV_INVALID` when the put cannot be encoded; then nothing was added
+   */
+  add(put: SharedPut, leftMs: number): void {
+    if (!this.fits(put)) this.send();
     this.write(put);
     if (this.puts.push(put) === 1) {
-      this.shortestMs = timeoutMs;
-      this.longestMs = timeoutMs;
+      this.sessionId = put.sessionId;
+      this.shortestMs = leftMs;
+      this.longestMs = leftMs;
+      this.timeoutMinMs = put.timeoutMs;
+      this.timeoutMaxMs = put.timeoutMs;
       queueMicrotask(this.send);
-    } else if (timeoutMs < this.shortestMs) this.shortestMs = timeoutMs;
-    else if (timeoutMs > this.longestMs) this.longestMs = timeoutMs;
+      return;
+    }
+    this.shortestMs = Math.min(this.shortestMs, leftMs);
+    this.longestMs = Math.max(this.longestMs, leftMs);
+    this.timeoutMinMs = Math.min(this.timeoutMinMs, put.timeoutMs);
+    this.timeoutMaxMs = Math.max(this.timeoutMaxMs, put.timeoutMs);
   }
 
-  private fits({ bytesMax, signal }: SharedPut, timeoutMs: number): boolean {
+  fits({ sizeBytes, signal, sessionId, timeoutMs }: SharedPut): boolean {
     const { puts, list } = this;
     if (puts.length === 0) return true;
-    if (signal !== puts[0]?.signal) return false;
-    if (puts.length === COMMANDS_MAX || list.length + LIST_LENGTH_BYTES + bytesMax > BYTES_MAX) return false;
+    if (signal !== puts[0]?.signal || sessionId !== this.sessionId) return false;
+    if (puts.length === COMMANDS_MAX || list.length + LIST_LENGTH_BYTES + sizeBytes > BYTES_MAX) return false;
     // A director keeps all puts until the call ends, and should not execute one long after its timeout.
-    return Math.max(timeoutMs, this.longestMs) <= TIMEOUT_RATIO_MAX * Math.min(timeoutMs, this.shortestMs);
+    return Math.max(timeoutMs, this.timeoutMaxMs) <= TIMEOUT_RATIO_MAX * Math.min(timeoutMs, this.timeoutMinMs);
+  }
+
+  /** Rejects the puts that have not been sent yet. */
+  withdraw(error: RpcError): void {
+    const { puts } = this;
+    this.puts = [];
+    for (const put of puts) put.reject(error);
   }
 
   private write(put: SharedPut): void {
@@ -77,33 +122,24 @@ export class CommandBatcher {
     list.setUint32LE(0, puts.length);
     const requests = list.copyOut();
     if (puts.length > 1) {
-      // If the call ended while a put has time left for a retry, that put would fall behind later ones.
+      // If the call ended while a put has time left for a retry, that put would be sent again needlessly.
       const isUneven = longestMs - shortestMs >= COMMAND_RETRIES.backoff.baseMs / 2;
       if (isUneven) for (const put of puts) put.watchDeadline();
-      this.owner.sendList(requests, isUneven ? longestMs : shortestMs, new ListSettle(puts, requests));
+      this.backend.executeAll(requests, isUneven ? longestMs : shortestMs, new ListSettle(puts), this.priority);
       return;
     }
     const request = requests.subarray(BYTE_LIST_HEAD_BYTES + LIST_LENGTH_BYTES);
-    first.keep(request);
-    this.owner.sendOne(request, shortestMs, first);
+    this.backend.execute(request, shortestMs, first, this.priority);
   };
-}
-
-/** Sends a batch of puts: a single put as a request, several as a list of requests that gets a list of replies. */
-interface BatcherOwner {
-  sendOne(request: Uint8Array, timeoutMs: number, settle: AttemptSettle): void;
-  sendList(requests: Uint8Array, timeoutMs: number, settle: AttemptSettle): void;
 }
 
 class ListSettle implements AttemptSettle {
   readonly signal: AttemptSettle['signal'];
   private readonly puts: readonly SharedPut[];
-  private readonly requests: Uint8Array;
 
-  constructor(puts: readonly SharedPut[], requests: Uint8Array) {
+  constructor(puts: readonly SharedPut[]) {
     this.signal = puts[0]?.signal;
     this.puts = puts;
-    this.requests = requests;
   }
 
   resolve(replies: Uint8Array): void {
@@ -125,14 +161,7 @@ class ListSettle implements AttemptSettle {
   }
 
   reject(error: RpcError): void {
-    const { puts, requests } = this;
-    let at = BYTE_LIST_HEAD_BYTES;
-    for (const put of puts) {
-      const end = listItemEnd(requests, at);
-      put.keep(requests.subarray(at + LIST_LENGTH_BYTES, end));
-      put.reject(error);
-      at = end;
-    }
+    for (const put of this.puts) put.reject(error, true);
   }
 }
 

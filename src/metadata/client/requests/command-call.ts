@@ -12,7 +12,7 @@ import {
 } from '../../../base/index.js';
 import type { WritePriority } from '../../../raft/index.js';
 import { isShed, withRequiredPermissions } from '../../../rpc/index.js';
-import type { MetadataBackend, SharedPut } from '../../backend.js';
+import type { MetadataBackend } from '../../backend.js';
 import type { KvCommand, KvRequest } from '../../protocol/command.js';
 import { encodeRequest, writeRequest } from '../../protocol/command-codec.js';
 import type { KvReply } from '../../protocol/reply.js';
@@ -20,8 +20,10 @@ import { decodeReply, readPutReply } from '../../protocol/reply-codec.js';
 import { requiredPermissions } from '../../protocol/required-permissions.js';
 import type { AskedConsistency } from '../../read-policy.js';
 import { errorInNewHistory, type Histories, type History, NEW_HISTORY } from '../history.js';
+import type { CommandBatcher, SharedPut } from './command-batcher.js';
 import { ANSWERS, COMMAND_RETRIES, type ReplyTo } from './command-reply.js';
 import type { Admission } from './in-flight-limit.js';
+import type { KeyOrder, Ticket } from './key-order.js';
 import type { ClientSession, SessionManager } from './session-manager.js';
 import type { QueuedWrite, WriteOutcome, WriteQueue } from './write-queue.js';
 
@@ -31,6 +33,8 @@ export interface CommandHost {
   readonly clock: Clock;
   readonly random: Random;
   readonly histories: Histories;
+  readonly order: KeyOrder;
+  readonly batchers: Readonly<Record<WritePriority, CommandBatcher>>;
   readonly sessions: SessionManager;
   /** Low-priority commands use a separate session, because a session limits its in-flight commands. */
   readonly lowSessions: SessionManager;
@@ -56,6 +60,8 @@ export interface CommandRequest<Command extends KvCommand = KvCommand> {
   readonly priority: WritePriority;
   readonly timeoutMs: number;
   readonly signal: AbortSource | undefined;
+  /** The ticket of the call that this write is a step of. Default: the write gets its own. */
+  readonly ticket?: Ticket | undefined;
 }
 
 /**
@@ -93,6 +99,7 @@ let nextPosition = 0;
 /** An in-flight command, across all its attempts. */
 export class CommandCall implements SharedPut, QueuedWrite {
   ended = false;
+  hasSteppedAside = false;
   readonly position = nextPosition++;
   readonly startedAtMs: number;
   readonly deadlineMs: number;
@@ -107,7 +114,9 @@ export class CommandCall implements SharedPut, QueuedWrite {
   private admission: Admission | undefined;
   private session: ClientSession | undefined;
   private sequence = 0;
-  private bytes: Uint8Array | undefined;
+  /** `undefined` for an idempotent command, which has no order. */
+  private ticket: Ticket | undefined;
+  private mayShare: boolean;
   private wasSent = false;
   private isBackingOff = false;
   /** Created on the first failure. */
@@ -130,7 +139,10 @@ export class CommandCall implements SharedPut, QueuedWrite {
     this.onError = onError;
     this.startedAtMs = host.clock.nowMs();
     this.deadlineMs = this.startedAtMs + request.timeoutMs;
-    this.sizeBytes = sizeOf(request.command);
+    const { command, retry } = request;
+    this.sizeBytes = sizeOf(command);
+    const isSmallPut = command.type === 'put' && !command.returnPrevious && this.sizeBytes <= SHARED_BYTES_MAX;
+    this.mayShare = isSmallPut && retry === 'inSession';
   }
 
   get isExempt(): boolean {
@@ -168,13 +180,26 @@ export class CommandCall implements SharedPut, QueuedWrite {
     else this.enqueue(this.startedAtMs);
   }
 
+  stepAside(): boolean {
+    const { ticket, batcher } = this;
+    if (ticket === undefined || ticket.isFirst) return false;
+    if (this.mayShare && ticket.isBehind(batcher.batch) && batcher.fits(this)) return false;
+    this.hasSteppedAside = true;
+    ticket.onChange = () => {
+      ticket.onChange = undefined;
+      if (this.ended) return;
+      this.queue.resume(this);
+      if (this.needsSession && !this.ended && !this.sessions.hasSlot) this.sessions.ensureSession();
+    };
+    return true;
+  }
+
   admitted(admission: Admission): void {
     this.timer?.cancel();
     this.admission = admission;
     if (this.needsSession) {
       this.session = this.sessions.session;
       this.sequence = this.session.allocateSequence();
-      this.bytes = undefined; // They were encoded for another session.
     }
     this.attempt();
   }
@@ -185,18 +210,12 @@ export class CommandCall implements SharedPut, QueuedWrite {
 
   // Methods of SharedPut
 
-  get bytesMax(): number {
-    const { command } = this.request;
-    return command.type === 'put' ? STAMP_BYTES + command.key.length * 3 + command.value.length : 0;
+  get sessionId(): number {
+    return (this.needsSession ? this.sessions.session : (this.session as ClientSession)).id;
   }
 
   write(to: ByteWriter): void {
-    if (this.bytes === undefined) writeRequest(to, this.toRequest());
-    else to.append(this.bytes);
-  }
-
-  keep(request: Uint8Array): void {
-    this.bytes = request;
+    writeRequest(to, this.toRequest());
   }
 
   watchDeadline(): void {
@@ -238,8 +257,14 @@ export class CommandCall implements SharedPut, QueuedWrite {
     } else this.fail(RpcError.of(answer.reason, answer.message), true);
   }
 
-  reject(cause: RpcError): void {
+  reject(cause: RpcError, isOfBatch = false): void {
     if (this.ended) return;
+    if (isOfBatch && !cause.maybeExecuted && (cause.reason === 'FORBIDDEN' || cause.reason === 'KV_FULL')) {
+      // A director rejects a whole batch for the permission, lease or quota of one put.
+      this.mayShare = false;
+      this.retryInOrder(undefined, 0);
+      return;
+    }
     // A director without a leader keeps a read waiting, so its silence is not the fault.
     const needsLeader = (this.request.consistency ?? 'eventual') !== 'eventual';
     const lacksLeader = needsLeader && cause.reason === 'DEADLINE' && this.host.backend.isLeaderless;
@@ -278,8 +303,14 @@ export class CommandCall implements SharedPut, QueuedWrite {
     return retry === 'inSession' ? this.sessions.queueOf(priority) : this.host.sessionless[priority];
   }
 
+  private get batcher(): CommandBatcher {
+    return this.host.batchers[this.request.priority];
+  }
+
   private enqueue(nowMs: number): void {
-    const { retry, priority } = this.request;
+    const { command, retry, priority, ticket } = this.request;
+    if (ticket !== undefined) ticket.holders += 1;
+    this.ticket = ticket ?? this.host.order.enter(command);
     if (retry === 'inSession') this.sessions.enter(this, priority, nowMs);
     else this.queue.enter(this, nowMs);
     // Without a connection, the first attempt has already failed, and the timer of its retry must stay.
@@ -291,7 +322,7 @@ export class CommandCall implements SharedPut, QueuedWrite {
   }
 
   /** The write keeps its sequence number, by which the store recognises the retry. */
-  private retryInOrder(error: RpcError, pauseMs: number): void {
+  private retryInOrder(error: RpcError | undefined, pauseMs: number): void {
     this.isBackingOff = true;
     this.arm(pauseMs, () => {
       this.isBackingOff = false;
@@ -352,20 +383,17 @@ export class CommandCall implements SharedPut, QueuedWrite {
 
   /** @throws RpcError `KV_INVALID` */
   private send(timeoutMs: number): void {
-    const { backend } = this.host;
-    const { consistency, priority } = this.request;
-    if (backend.executeShared !== undefined && this.mayShare()) {
-      backend.executeShared(this, timeoutMs, priority);
+    const { batcher, ticket } = this;
+    if (this.mayShare) {
+      batcher.add(this, timeoutMs);
+      ticket?.sentIn(batcher.batch);
       return;
     }
-    this.bytes ??= encodeRequest(this.toRequest());
-    if (consistency === undefined) backend.execute(this.bytes, timeoutMs, this, priority);
-    else backend.range(this.bytes, consistency, timeoutMs, this);
-  }
-
-  private mayShare(): boolean {
-    const { retry, command } = this.request;
-    return retry === 'inSession' && command.type === 'put' && !command.returnPrevious;
+    const { consistency, priority } = this.request;
+    const request = encodeRequest(this.toRequest());
+    batcher.send(); // The puts that came before are sent first.
+    if (consistency === undefined) this.host.backend.execute(request, timeoutMs, this, priority);
+    else this.host.backend.range(request, consistency, timeoutMs, this);
   }
 
   private leftMs(): number {
@@ -413,7 +441,13 @@ export class CommandCall implements SharedPut, QueuedWrite {
     this.ended = true;
     this.timer?.cancel();
     if (this.onAbort !== undefined) offAbort(this.request.signal, this.onAbort);
-    if (this.request.retry !== 'idempotent') this.release(outcome);
+    const { ticket, session } = this;
+    if (ticket === undefined) return;
+    // An unanswered write may still be on its way, so the later ones to its keys must make the store reject it.
+    const isUnanswered = session !== undefined && outcome !== 'replied';
+    if (isUnanswered) session.whenAcknowledged(this.sequence, () => this.host.order.release(ticket));
+    this.release(outcome);
+    if (!isUnanswered) this.host.order.release(ticket);
   }
 }
 
@@ -436,6 +470,8 @@ const TIMEOUTS: ReadonlySet<RpcError['reason']> = new Set(['DEADLINE', 'PROPOSAL
 const ATTEMPT_MS_MAX = 600_000;
 /** A cancelled command with at most this timeout is left to time out at its director. */
 const SHORT_TIMEOUT_MS = 10_000;
+/** A larger put gains nothing from sharing a call. */
+const SHARED_BYTES_MAX = 8 * 1024;
 /** The answer to a put that returns no previous value. */
 const PUT = { type: 'put', previous: undefined } as const;
 /** Upper bound for the size of an encoded put, excluding key and value. */

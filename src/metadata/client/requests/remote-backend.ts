@@ -2,12 +2,11 @@ import { type Clock, eitherSignal, type Logger, RpcError } from '../../../base/i
 import type { Directors, KnownDirector, LeaderRoute } from '../../../discovery/index.js';
 import { callOptionsFor, type WritePriority } from '../../../raft/index.js';
 import { LANE_PAYLOAD_MAX, type MethodRef, methodRef } from '../../../rpc/index.js';
-import type { AttemptSettle, MetadataBackend, MetadataWatchRequest, SharedPut } from '../../backend.js';
+import type { AttemptSettle, MetadataBackend, MetadataWatchRequest } from '../../backend.js';
 import type { WatchMessage } from '../../protocol/watch-codec.js';
 import type { AskedConsistency } from '../../read-policy.js';
 import { CONSISTENCIES, MetadataService } from '../../service.js';
 import { RemoteWatches } from '../watches/remote-watches.js';
-import { CommandBatcher } from './command-batcher.js';
 import { DirectorAttempt } from './director-attempt.js';
 
 /** Sends commands to the leader, and reads and watches to the directors that can serve them. */
@@ -16,10 +15,7 @@ export class RemoteBackend implements MetadataBackend {
   private readonly route: LeaderRoute;
   private readonly clock: Clock;
   private readonly ended = new AbortController();
-  private readonly batchers: Readonly<Record<WritePriority, CommandBatcher>>;
   private readonly watches: RemoteWatches;
-  /** The leader at the time when the batched puts were added. */
-  private batchLeader: KnownDirector;
 
   constructor(directors: Directors, clock: Clock, logger: Logger) {
     this.directors = directors;
@@ -31,8 +27,6 @@ export class RemoteBackend implements MetadataBackend {
       ended: this.ended.signal,
       onDirectorFailed: (director, error) => this.route.onReadFailure(director, error),
     });
-    this.batchLeader = this.route.director;
-    this.batchers = { high: this.newBatcher('high'), normal: this.newBatcher('normal'), low: this.newBatcher('low') };
   }
 
   get isLeaderless(): boolean {
@@ -49,24 +43,14 @@ export class RemoteBackend implements MetadataBackend {
   }
 
   execute(request: Uint8Array, timeoutMs: number, settle: AttemptSettle, priority: WritePriority): void {
-    this.batchers[priority].send(); // The puts that came before are sent first.
     this.begin(this.route.director, EXECUTE, request, timeoutMs, settle, priority);
   }
 
-  executeShared(put: SharedPut, timeoutMs: number, priority: WritePriority): void {
-    if (this.batchLeader !== this.route.director) {
-      for (const batcher of Object.values(this.batchers)) batcher.send();
-      this.batchLeader = this.route.director;
-    }
-    const batcher = this.batchers[priority];
-    const isAlone = put.bytesMax > SHARED_BYTES_MAX; // A large put gains nothing from sharing a call.
-    if (isAlone) batcher.send();
-    batcher.add(put, timeoutMs);
-    if (isAlone) batcher.send();
+  executeAll(requests: Uint8Array, timeoutMs: number, settle: AttemptSettle, priority: WritePriority): void {
+    this.begin(this.route.director, EXECUTE_ALL, requests, timeoutMs, settle, priority);
   }
 
   range(request: Uint8Array, consistency: AskedConsistency, timeoutMs: number, settle: AttemptSettle): void {
-    this.batchers.normal.send();
     const input = new Uint8Array(1 + request.length);
     input[0] = CONSISTENCIES.indexOf(consistency);
     input.set(request, 1);
@@ -97,12 +81,6 @@ export class RemoteBackend implements MetadataBackend {
     this.ended.abort(RpcError.of('CLOSED', 'the metadata client was closed'));
   }
 
-  private newBatcher(priority: WritePriority): CommandBatcher {
-    const send = (method: MethodRef) => (input: Uint8Array, timeoutMs: number, settle: AttemptSettle) =>
-      this.begin(this.batchLeader, method, input, timeoutMs, settle, priority);
-    return new CommandBatcher({ sendOne: send(EXECUTE), sendList: send(EXECUTE_ALL) });
-  }
-
   private begin(
     director: KnownDirector,
     method: MethodRef,
@@ -130,6 +108,3 @@ export class RemoteBackend implements MetadataBackend {
 const EXECUTE = methodRef(MetadataService, 'execute');
 const EXECUTE_ALL = methodRef(MetadataService, 'executeAll');
 const RANGE = methodRef(MetadataService, 'range');
-
-/** A larger put is sent in a separate call. */
-const SHARED_BYTES_MAX = 8 * 1024;

@@ -82,8 +82,6 @@ export class SessionManager {
   drop(): void {
     this.current = undefined;
     this.timer?.cancel();
-    this.high.interrupt();
-    this.others.interrupt();
     if (this.hasWaiting) void this.grant();
   }
 
@@ -174,6 +172,8 @@ export class ClientSession {
   private nextAtLastCheck = 1;
   /** Which commands above `floor` have ended, by their number modulo the window. */
   private readonly finished = new Uint8Array(WINDOW);
+  /** What waits for `floor` to reach a number. */
+  private readonly onFloor = new Map<number, () => void>();
 
   constructor(id: number) {
     this.id = id;
@@ -199,7 +199,15 @@ export class ClientSession {
     while (this.finished[(this.floor + 1) % WINDOW] === 1) {
       this.floor += 1;
       this.finished[this.floor % WINDOW] = 0;
+      const listener = this.onFloor.get(this.floor);
+      this.onFloor.delete(this.floor);
+      listener?.();
     }
+  }
+
+  /** Calls `listener` once the stamps acknowledge an unfinished command. A store that has applied such a stamp rejects the command. */
+  whenAcknowledged(sequence: number, listener: () => void): void {
+    this.onFloor.set(sequence, listener);
   }
 
   /** Whether there was a command since the last call of this method, or one has not ended yet. */

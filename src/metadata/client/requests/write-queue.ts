@@ -2,15 +2,18 @@ import { type Clock, RpcError } from '../../../base/index.js';
 import { shedError } from '../../../rpc/index.js';
 import type { LeaderView } from '../../backend.js';
 import { type Admission, InFlightLimit, type SizedWrite } from './in-flight-limit.js';
-import { type OrderedWrite, WriteOrder } from './write-order.js';
+import { type WaitingWrite, WaitingWrites } from './waiting-writes.js';
 
-export interface QueuedWrite extends OrderedWrite, SizedWrite {
+export interface QueuedWrite extends WaitingWrite, SizedWrite {
   readonly startedAtMs: number;
   readonly deadlineMs: number;
   /** An exempt write is never shed, and ignores the in-flight limit. */
   readonly isExempt: boolean;
   /** False while the write waits for a slot of its session, or backs off. Call {@link WriteQueue.advance} afterwards. */
   readonly isReady: boolean;
+  readonly hasSteppedAside: boolean;
+  /** Returns true if the write must wait for an earlier one to its keys. It then leaves the queue, until it calls {@link WriteQueue.resume}. */
+  stepAside(): boolean;
   /** The write may make one attempt. It must pass `admission` to {@link WriteQueue.leave} when that ends. */
   admitted(admission: Admission): void;
   /** The write will not be sent, and must end. */
@@ -26,11 +29,11 @@ export type WriteOutcome = 'replied' | 'timedOut' | 'failed';
 export class WriteQueue {
   private readonly clock: Clock;
   private readonly backend: LeaderView;
-  private readonly order: WriteOrder<QueuedWrite>;
+  private readonly waiting = new WaitingWrites<QueuedWrite>();
   private readonly limit = new InFlightLimit();
   private inFlightBytes = 0;
   private isAdvancing = false;
-  /** When the in-flight limit last held a write back, or was too high for a congested store. */
+  /** When a write was last held back by its keys or the in-flight limit, or that was too high for a congested store. */
   private limitedAtMs = Number.NEGATIVE_INFINITY;
   /** The longest timeout that a write has missed in this overload. While it is 0, the backlog may be a burst. */
   private missedTimeoutMs = 0;
@@ -40,24 +43,22 @@ export class WriteQueue {
   constructor(clock: Clock, backend: LeaderView) {
     this.clock = clock;
     this.backend = backend;
-    this.order = new WriteOrder(backend);
   }
 
   get isEmpty(): boolean {
-    return this.order.peek() === undefined;
+    return this.waiting.peek() === undefined;
   }
 
   /** Admits a write as soon as possible, perhaps synchronously. */
   enter(write: QueuedWrite, nowMs: number): void {
     if (this.inFlightBytes === 0) this.endOverloadIfCalm(nowMs);
-    this.order.push(write);
+    this.waiting.push(write);
     this.advance(nowMs);
   }
 
   /** Ends an attempt. Call {@link advance} afterwards. */
   leave(write: QueuedWrite, admission: Admission, outcome: WriteOutcome): void {
     this.inFlightBytes -= write.sizeBytes;
-    this.order.onAttemptEnd();
     if (outcome === 'replied') this.onReply(write, admission);
     else if (outcome === 'timedOut') this.onTimeout(write, admission);
   }
@@ -68,12 +69,13 @@ export class WriteQueue {
     // A leader change explains the silence before it.
     const hasLostLeader = cause?.reason === 'PROPOSAL_UNKNOWN' || cause?.reason === 'NO_LEADER';
     if (hasLostLeader && !this.limit.isCongested) this.endOverload();
-    this.order.putBack(write);
+    this.waiting.putBack(write);
   }
 
-  /** See {@link WriteOrder.interrupt}. */
-  interrupt(): void {
-    this.order.interrupt();
+  /** Returns a write that has stepped aside to its position. */
+  resume(write: QueuedWrite): void {
+    this.waiting.putBack(write);
+    this.advance();
   }
 
   /** Rejects a write whose deadline has passed while it was waiting. */
@@ -85,11 +87,10 @@ export class WriteQueue {
   /** Admits or sheds as many waiting writes as possible. */
   advance(knownNowMs?: number): void {
     // A write that ends during the loop calls this method again.
-    if (this.isAdvancing || !this.order.maySend || this.isEmpty) return;
+    if (this.isAdvancing || this.isEmpty) return;
     this.isAdvancing = true;
-    const { order } = this;
     const nowMs = knownNowMs ?? this.clock.nowMs();
-    for (let write = order.peek(); write?.isReady && order.maySend; write = order.peek()) {
+    for (let write = this.waiting.peek(); write?.isReady; write = this.waiting.peek()) {
       if (!write.isExempt && this.inFlightBytes >= this.limit.bytes) {
         this.limitedAtMs = nowMs;
         break;
@@ -102,13 +103,12 @@ export class WriteQueue {
   }
 
   rejectAll(error: RpcError): void {
-    for (let write = this.order.peek(); write !== undefined; write = this.order.peek()) write.rejected(error);
+    for (let write = this.waiting.peek(); write !== undefined; write = this.waiting.peek()) write.rejected(error);
   }
 
   /** Sends the writes that only the in-flight limit holds back, unless the store is overloaded, and rejects the others. */
   close(): void {
-    const { order } = this;
-    for (let write = order.peek(); write?.isReady && order.maySend; write = order.peek()) {
+    for (let write = this.waiting.peek(); write?.isReady; write = this.waiting.peek()) {
       if (write.timeoutMs <= this.missedTimeoutMs) break;
       this.start(write, this.clock.nowMs());
     }
@@ -116,8 +116,11 @@ export class WriteQueue {
   }
 
   private start(write: QueuedWrite, nowMs: number): void {
-    this.order.shift();
-    this.order.onAttemptStart();
+    this.waiting.shift();
+    if (write.stepAside()) {
+      this.limitedAtMs = nowMs;
+      return;
+    }
     this.inFlightBytes += write.sizeBytes;
     write.admitted({ atMs: nowMs, inFlightBytes: this.inFlightBytes });
   }
@@ -163,8 +166,10 @@ export class WriteQueue {
     const freshMs = FRESH_SHARE * timeoutMs;
     if (isCongested) return Math.min(freshMs, (timeoutMs + latencyMs) / 2);
     if (this.limitedAtMs < write.startedAtMs) return 0;
+    // The backlog of one key moves a commit at a time, whatever the capacity of the store.
+    const commitMs = write.hasSteppedAside ? latencyMs : 0;
     // Old writes succeed too when a stall ends. But the longer it lasts, the likelier the store is back and too slow for them.
-    return Math.min(freshMs, (nowMs - repliedAtMs) / 5);
+    return Math.min(freshMs, Math.max(commitMs, (nowMs - repliedAtMs) / 5));
   }
 
   private reject(write: QueuedWrite): void {

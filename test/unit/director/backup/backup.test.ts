@@ -99,12 +99,13 @@ describe('director: backup with groups', () => {
 });
 
 describe('director: backup', () => {
-  it('holds what users stored, the rules and the deny list, and no other record of the cluster', async () => {
+  it('holds what users stored, the rules, the deny list and the owners of leases, and no other record of the cluster', async () => {
     const machine = new KvMachine(crc32);
     for (let at = 0; at < 2_500; at += 1) run(machine, put(`\u0000registry/w${at}`, 'record'));
     run(machine, put('\u0000access/client:web', '[]'));
     run(machine, put('\u0000denied/00', '{}'));
     run(machine, put('\u0000directors/d1', 'record'));
+    run(machine, put('\u0000lease-owners/7', '"client:web"'));
     run(machine, put('config/a', 'old'));
     run(machine, put('config/a', 'new'));
     run(machine, put('config/b', 'other'));
@@ -120,6 +121,7 @@ describe('director: backup', () => {
     expect(items).to.deep.equal([
       ['\u0000access/client:web', '[]'],
       ['\u0000denied/00', '{}'],
+      ['\u0000lease-owners/7', '"client:web"'],
       ['config/a', 'new'],
       ['config/b', 'other'],
     ]);

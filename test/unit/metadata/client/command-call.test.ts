@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import { Prng, RpcError } from '../../../../src/base/index.js';
 import type { MetadataBackend } from '../../../../src/metadata/backend.js';
 import { Histories } from '../../../../src/metadata/client/history.js';
+import { CommandBatcher } from '../../../../src/metadata/client/requests/command-batcher.js';
 import {
   CommandCall,
   type CommandHost,
@@ -22,6 +23,7 @@ async function answeredWith(bytes: Uint8Array): Promise<unknown> {
     clock: new SimulatedClock(),
     random: new Prng('x'),
     histories: new Histories(),
+    batchers: { normal: new CommandBatcher(backend as MetadataBackend, 'normal') } as CommandHost['batchers'],
   };
   const request = {
     command: { type: 'compact', revision: 7 } as const,

@@ -1,10 +1,9 @@
 import { expect } from 'chai';
 import { decodeByteList, encodeByteList, LIMITS, RpcError } from '../../../../src/base/index.js';
-import type { SharedPut } from '../../../../src/metadata/backend.js';
-import { CommandBatcher } from '../../../../src/metadata/client/requests/command-batcher.js';
+import { CommandBatcher, type SharedPut } from '../../../../src/metadata/client/requests/command-batcher.js';
 import { encodeRequest, type KvCommand, prefixRange } from '../../../../src/metadata/index.js';
 import { decodeReply } from '../../../../src/metadata/protocol/reply-codec.js';
-import { BatchedReplies } from '../../../../src/metadata/store/metadata-store.js';
+import { settleList } from '../../../../src/metadata/store/metadata-store.js';
 import type { CommandSettle } from '../../../../src/raft/index.js';
 import { LANE_PAYLOAD_MAX } from '../../../../src/rpc/wire/frame.js';
 import { encodedBytes, encodeMessage } from '../../../../src/rpc/wire/message.js';
@@ -24,22 +23,25 @@ interface Sent {
 class Gathering {
   readonly sent: Sent[] = [];
   readonly received: string[] = [];
-  readonly kept: string[] = [];
-  private readonly gatherer = new CommandBatcher({
-    sendOne: (request, timeoutMs, settle) => this.sent.push({ commands: [textOf(request)], timeoutMs, settle }),
-    sendList: (requests, timeoutMs, settle) =>
-      this.sent.push({ commands: (decodeByteList(requests) ?? []).map(textOf), timeoutMs, settle }),
-  });
+  private readonly gatherer = new CommandBatcher(
+    {
+      execute: (request, timeoutMs, settle) => this.sent.push({ commands: [textOf(request)], timeoutMs, settle }),
+      executeAll: (requests, timeoutMs, settle) =>
+        this.sent.push({ commands: (decodeByteList(requests) ?? []).map(textOf), timeoutMs, settle }),
+    },
+    'normal',
+  );
 
   add(name: string, timeoutMs = 1_000): void {
     const put: SharedPut = {
-      bytesMax: name.length,
+      sizeBytes: name.length,
+      sessionId: 1,
+      timeoutMs,
       write: (to) => {
         to.append(Buffer.from(name));
         if (name === UNENCODABLE) throw RpcError.of('KV_INVALID', 'no encoding');
       },
       watchDeadline: () => undefined,
-      keep: (request) => this.kept.push(textOf(request)),
       resolve: (reply) => this.received.push(`${name}: ${textOf(reply)}`),
       resolveFrom: (replies, from, to) => this.received.push(`${name}: ${textOf(replies.subarray(from, to))}`),
       reject: ({ reason, maybeExecuted }) => this.received.push(`${name}: ${reason}${maybeExecuted ? '?' : ''}`),
@@ -118,14 +120,6 @@ describe('metadata/client: commands of one event-loop iteration', () => {
     expect(received).to.deep.equal(['a: NO_LEADER', 'b: NO_LEADER']);
   });
 
-  it('send the same bytes when they are retried', async () => {
-    const { sent, kept } = await gathered((given) => ['a', 'b'].map((name) => given.add(name)));
-    expect(kept).to.deep.equal([]);
-    sent[0]?.settle.reject(RpcError.of('NO_LEADER', 'none'));
-    expect(kept).to.deep.equal(['a', 'b']);
-    expect((await gathered((given) => given.add('a'))).kept).to.deep.equal(['a']);
-  });
-
   it('are sent without one that cannot be encoded', async () => {
     const { sent } = await gathered((given) => {
       given.add('a');
@@ -185,17 +179,15 @@ describe('metadata: replies to a list of commands', () => {
     ['are an error that leaves it open when that of one does', [lost, unknown, lost], 'PROPOSAL_UNKNOWN?'],
   ];
   for (const [fact, ends, expected] of cases) {
-    it(fact, () => {
+    it(fact, async () => {
       const received: string[] = [];
-      const replies = new BatchedReplies(ends.length, {
+      const pending = ends.map((end) =>
+        end instanceof RpcError ? Promise.reject(end) : Promise.resolve(Buffer.from(end)),
+      );
+      await settleList(pending, {
         resolve: (list) => received.push((decodeByteList(list) ?? []).map(textOf).join()),
         reject: ({ reason, maybeExecuted }) => received.push(`${reason}${maybeExecuted ? '?' : ''}`),
       });
-      for (const [at, end] of ends.entries()) {
-        expect(received).to.deep.equal([]);
-        if (end instanceof RpcError) replies.at(at).reject(end);
-        else replies.at(at).resolve(Buffer.from(end));
-      }
       expect(received).to.deep.equal([expected]);
     });
   }

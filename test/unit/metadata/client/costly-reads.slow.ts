@@ -94,7 +94,7 @@ describe('metadata: small but expensive requests', () => {
     expect([succeeded, revision]).to.deep.equal([false, store.machine.revision]);
   });
 
-  /** Executes the same transaction 50 times, and returns how many were in the log at the same time. */
+  /** Executes 50 transactions that each have these reads and write a key of their own. Returns how many were in the log at the same time. */
   async function mostAtOnce(ops: readonly TxnOperation[]): Promise<number> {
     const { group } = cluster.leader;
     const submit = group.submit.bind(group);
@@ -109,20 +109,24 @@ describe('metadata: small but expensive requests', () => {
         reject: (error) => settle.reject(error),
       });
     };
-    await cluster.run(Promise.all(Array.from({ length: 50 }, () => client.metadata.txn({ do: ops }))));
+    await cluster.run(
+      Promise.all(
+        Array.from({ length: 50 }, (_, at) =>
+          client.metadata.txn({ do: [...ops, { put: `written/${at}`, value: '' }] }),
+        ),
+      ),
+    );
     group.submit = submit;
     return most;
   }
 
   it('transactions that write and read 2 MB each are executed a few at a time', async () => {
-    const write = { put: 'written', value: '' };
-    expect(await mostAtOnce([write])).to.be.above(40);
-    expect(await mostAtOnce([{ get: 'large' }, { get: 'large' }, write])).to.be.below(6);
+    expect(await mostAtOnce([])).to.be.above(40);
+    expect(await mostAtOnce([{ get: 'large' }, { get: 'large' }])).to.be.below(6);
   });
 
   it('transactions that write and count thousands of keys are executed a few at a time', async () => {
-    const write = { put: 'written', value: '' };
-    expect(await mostAtOnce([{ get: { from: 'k/1', to: 'k/9' }, countOnly: true }, write])).to.be.below(6);
+    expect(await mostAtOnce([{ get: { from: 'k/1', to: 'k/9' }, countOnly: true }])).to.be.below(6);
   });
 
   it('a transaction cannot ask for more previous values than fit into a message', async () => {

@@ -1,15 +1,15 @@
 import { expect } from 'chai';
 import { AccessControl } from '../../../../src/access/index.js';
 import { encodeByteList, NODE_ROLES, nodeId, Prng, type RpcError } from '../../../../src/base/index.js';
-import type { KvCommand } from '../../../../src/metadata/index.js';
+import { type KvCommand, prefixRange } from '../../../../src/metadata/index.js';
 import type { SessionStamp } from '../../../../src/metadata/protocol/command.js';
 import { encodeRequest } from '../../../../src/metadata/protocol/command-codec.js';
 import {
   drawLeaseId,
   isOwnedLease,
-  leaseOwner,
   mayUseLease,
   nextLeaseId,
+  preferredOwner,
 } from '../../../../src/metadata/protocol/lease-id.js';
 import type { KvAnswer } from '../../../../src/metadata/protocol/reply.js';
 import { decodeReply } from '../../../../src/metadata/protocol/reply-codec.js';
@@ -19,6 +19,9 @@ import { MetadataCluster, type TestClient } from '../../../support/metadata-clus
 import { put, range } from '../machine/kv-harness.js';
 
 const GRANT: KvCommand = { type: 'grantLease', ttlMs: 60_000, nowMs: 0 };
+
+const userKeyCount = ({ leader }: MetadataCluster): number =>
+  leader.store.machine.countKeys(prefixRange(''), 10, 0).found;
 
 describe('metadata: owners of sessions and leases', () => {
   let cluster: MetadataCluster;
@@ -87,9 +90,9 @@ describe('metadata: owners of sessions and leases', () => {
           }),
       );
     expect(await call([good, bad]).catch((error: { reason: string }) => error.reason)).to.equal('FORBIDDEN');
-    expect(cluster.leader.store.machine.keyCount).to.equal(0);
+    expect(userKeyCount(cluster)).to.equal(0);
     await call([good]);
-    expect(cluster.leader.store.machine.keyCount).to.equal(1);
+    expect(userKeyCount(cluster)).to.equal(1);
   });
 
   it('numbers cannot be guessed from earlier ones, and no client can choose them', async () => {
@@ -109,6 +112,72 @@ describe('metadata: owners of sessions and leases', () => {
     expect(await grant(owner)).to.be.above(2 ** 52);
     cluster.commandLevel = 1;
     expect(await grant(owner), 'a director that joins must know the command').to.be.above(2 ** 52);
+  });
+});
+
+describe('metadata: identities whose names have the same hash', () => {
+  const NAMES = ['tenant-2910', 'tenant-7219'];
+  const [HASH, twinsHash] = NAMES.map((id) => preferredOwner({ role: 'client', id: nodeId(id) })) as [number, number];
+  let cluster: MetadataCluster;
+  beforeEach(() => {
+    const access = new AccessControl();
+    access.replace({ denied: [], rules: [{ who: 'client:*', rights: ['read:*', 'write:*', 'watch:*'] }] });
+    cluster = new MetadataCluster({ access });
+  });
+  afterEach(() => cluster.close());
+  const connect = (at: number, directors = cluster.directors) => cluster.connect(directors, undefined, NAMES[at]);
+  const reasonOf = async (promise: Promise<unknown>) => (await cluster.failure(promise)).reason;
+
+  it('are the names of these tests, with the number that stored leases carry', () => {
+    expect([HASH, twinsHash]).to.deep.equal([1188265, 1188265]);
+  });
+
+  it('cannot use each other’s locks and leases, even if they begin concurrently at different directors', async () => {
+    const both = [0, 1].map((at) => connect(at, [cluster.director(at + 1)]).metadata);
+    const locks = await cluster.run(Promise.all(both.map((metadata, at) => metadata.lock(`lock ${at}`))));
+    for (const [at, metadata] of both.entries()) {
+      const { key } = locks[1 - at]!;
+      const { lease } = (await cluster.run(metadata.get(key)))!;
+      expect(await reasonOf(metadata.delete(key))).to.equal('FORBIDDEN');
+      expect(await reasonOf(metadata.put('k', '', { lease }))).to.equal('FORBIDDEN');
+      expect(await cluster.run(metadata.tryLock(`lock ${1 - at}`))).to.equal(undefined);
+    }
+  });
+
+  it('are told apart by a director that has applied none of their writes', async () => {
+    const { follower } = cluster;
+    follower.group.isLagging = true;
+    const leases: number[] = [];
+    for (const at of [0, 1]) leases.push((await cluster.run(connect(at).metadata.lease(60_000))).id);
+    const renew = (at: number, lease: number) => {
+      const request = encodeRequest({
+        command: { type: 'keepAlive', lease, nowMs: 0 },
+        origin: 'user',
+        session: undefined,
+      });
+      return connect(at)
+        .channels.acquire({ address: follower.address, role: 'director', id: undefined })
+        .channel.unary(methodRef(MetadataService, 'execute'), request, { timeoutMs: 1_000 });
+    };
+    for (const at of [1, 0]) {
+      expect(await reasonOf(renew(at, leases[1 - at]!))).to.equal('FORBIDDEN');
+      expect(decodeReply((await cluster.run(renew(at, leases[at]!))) as Uint8Array).answer.type).to.equal('lease');
+    }
+  });
+
+  it('leave a stored lease without an owner record to the first of them that writes', async () => {
+    const lease = drawLeaseId(HASH, new Prng('stored'));
+    const open = { type: 'openLease', lease, ttlMs: 60_000, nowMs: 0 } as const;
+    await cluster.run(cluster.leader.store.execute(open, { origin: 'user' }));
+    await cluster.run(connect(1).metadata.put('k', '', { lease }));
+    expect(await reasonOf(connect(0).metadata.put('k', '', { lease }))).to.equal('FORBIDDEN');
+  });
+
+  it('retry a write without a session if the reply for their number is lost', async () => {
+    cluster.raft.fate = () => (cluster.raft.log.length === 0 ? 'executedUnknown' : 'ok');
+    const { metadata } = connect(0);
+    await cluster.run(metadata.put('k', '', { exactlyOnce: false }));
+    expect((await cluster.run(metadata.get('k')))?.version).to.equal(1);
   });
 });
 
@@ -162,7 +231,7 @@ describe('metadata: leases without an owner, such as those of etcd clients', () 
     for (const command of [revoke, keepAlive, listKeys, attach, txn]) {
       expect(await answerTo(shop, command), command.type).to.equal('FORBIDDEN');
     }
-    expect(cluster.leader.store.machine.keyCount).to.equal(1);
+    expect(userKeyCount(cluster)).to.equal(1);
     expect(await answerTo(shop, { ...listKeys, withKeys: false })).to.equal('lease');
     expect(await answerTo(billing, keepAlive)).to.equal('lease');
     expect(await answerTo(billing, listKeys)).to.equal('lease');
@@ -182,20 +251,20 @@ describe('metadata: leases without an owner, such as those of etcd clients', () 
         .channel.unary(methodRef(MetadataService, 'executeAll'), list, { timeoutMs: 1_000 });
     expect((await cluster.failure(call(shop))).reason).to.equal('FORBIDDEN');
     await cluster.run(call(both));
-    expect(cluster.leader.store.machine.keyCount).to.equal(2);
+    expect(userKeyCount(cluster)).to.equal(2);
   });
 });
 
 describe('metadata/protocol: lease ids', () => {
   it('have different owners for each role and id', () => {
     const ids = ['ab', 'ba', 'aB', 'ab-1', `${'a'.repeat(63)}1`, `${'a'.repeat(63)}2`];
-    const owners = NODE_ROLES.flatMap((role) => ids.map((id) => leaseOwner({ role, id: nodeId(id) })));
+    const owners = NODE_ROLES.flatMap((role) => ids.map((id) => preferredOwner({ role, id: nodeId(id) })));
     expect(new Set(owners).size).to.equal(owners.length);
   });
 
   it('encode their owner, stay integers, and have a successor with the same owner', () => {
     const random = new Prng('lease ids');
-    const owners = ['a', 'b', 'thumbs'].map((id) => leaseOwner({ role: 'client', id: nodeId(id) }));
+    const owners = ['a', 'b', 'thumbs'].map((id) => preferredOwner({ role: 'client', id: nodeId(id) }));
     for (const owner of [...owners, 0, 2 ** 24 - 1]) {
       const last = drawLeaseId(owner, Object.assign(new Prng('last'), { int: (bound: number) => bound - 1 }));
       for (const id of [drawLeaseId(owner, random), last, nextLeaseId(last)]) {

@@ -87,11 +87,12 @@ describe('the holder of an exclusive key', () => {
 
   it('does not acquire with a reply that has waited through a suspend', async () => {
     const { metadata } = own;
-    const { entries } = metadata;
-    metadata.entries = async function* (...given) {
-      yield* entries.apply(metadata, given);
+    const { range } = metadata;
+    metadata.range = async (...given) => {
+      const result = await range.apply(metadata, given);
       const wokeMs = cluster.clock.wallMs() + LONG.ttlMs;
       cluster.clock.wallMs = () => wokeMs;
+      return result;
     };
     expect((await cluster.failure(metadata.tryLock('a', LONG))).reason).to.equal('LOCK_LOST');
   });

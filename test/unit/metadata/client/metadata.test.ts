@@ -21,25 +21,25 @@ describe('metadata API', () => {
       it('puts, gets and deletes text, bytes and JSON', async () => {
         expect(await run(metadata.get('a'))).to.equal(undefined);
         const { revision } = await run(metadata.put('a', 'text'));
-        expect(revision).to.equal(1);
+        expect(revision, 'after the record of the owner').to.equal(2);
         await run(metadata.put('a', { json: { n: 1 } }));
         const entry = await run(metadata.get('a'));
         expect(entry?.json()).to.deep.equal({ n: 1 });
-        expect(entry).to.include({ key: 'a', createRevision: 1, modRevision: 2, version: 2, lease: 0 });
+        expect(entry).to.include({ key: 'a', createRevision: 2, modRevision: 3, version: 2, lease: 0 });
         const { previous } = await run(metadata.put('a', new Uint8Array([0, 255]), { returnPrevious: true }));
         expect(text(previous)).to.equal('{"n":1}');
         expect([...((await run(metadata.get('a')))?.value ?? [])]).to.deep.equal([0, 255]);
         const deleted = await run(metadata.delete('a', { returnPrevious: true }));
-        expect(deleted).to.deep.include({ revision: 4, deleted: 1 });
+        expect(deleted).to.deep.include({ revision: 5, deleted: 1 });
         expect(deleted.previous.map(({ key }) => key)).to.deep.equal(['a']);
         expect(await run(metadata.get('a'))).to.equal(undefined);
-        expect(text(await run(metadata.get('a', { revision: 2 })))).to.equal('{"n":1}');
+        expect(text(await run(metadata.get('a', { revision: 3 })))).to.equal('{"n":1}');
       });
 
       it('reads selections: prefixes, ranges, counts, and any number of keys in pages', async () => {
         for (const key of ['a', 'a/1', 'a/2', 'b']) await run(metadata.put(key, key));
         const { items, more, revision } = await run(metadata.range({ prefix: 'a' }, { limit: 2 }));
-        expect([items.map(({ key }) => key), more, revision]).to.deep.equal([['a', 'a/1'], true, 4]);
+        expect([items.map(({ key }) => key), more, revision]).to.deep.equal([['a', 'a/1'], true, 5]);
         expect((await run(metadata.range({ from: 'a/1', to: 'b' }))).items.map(text)).to.deep.equal(['a/1', 'a/2']);
         expect((await run(metadata.range('a'))).items.map(text)).to.deep.equal(['a']);
         expect(await run(metadata.count({ prefix: '' }))).to.equal(4);
@@ -141,9 +141,9 @@ describe('metadata API', () => {
 
       it('compacts the history on request', async () => {
         for (const value of ['1', '2', '3']) await run(metadata.put('k', value));
-        await run(metadata.compact(3));
-        expect((await cluster.failure(metadata.get('k', { revision: 2 }))).reason).to.equal('KV_COMPACTED');
-        expect(text(await run(metadata.get('k', { revision: 3 })))).to.equal('3');
+        await run(metadata.compact(4));
+        expect((await cluster.failure(metadata.get('k', { revision: 3 }))).reason).to.equal('KV_COMPACTED');
+        expect(text(await run(metadata.get('k', { revision: 4 })))).to.equal('3');
       });
 
       it('reads its own writes immediately, and with eventual reads the copy of one director', async () => {

@@ -78,6 +78,6 @@ describe('results that exceed one reply', () => {
     const filling = KEYS.slice(0, 3).map((key) => ({ get: key }));
     const between = [{ put: 'a/1', value: '' }, { get: { prefix: 'a/' } }, { put: 'a/2', value: '' }];
     const error = await run(metadata.txn({ do: [...filling, ...between] }).catch((thrown) => thrown));
-    expect(error).to.deep.include({ reason: 'KV_REPLY_FORGOTTEN', maybeExecuted: true, details: { revision: 6 } });
+    expect(error).to.deep.include({ reason: 'KV_REPLY_FORGOTTEN', maybeExecuted: true, details: { revision: 7 } });
   });
 });

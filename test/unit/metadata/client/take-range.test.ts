@@ -142,7 +142,7 @@ describe('a delete that returns a large range', () => {
     beforeDelete = once(() => commit(del('k/1')));
     afterDelete = compact;
     const error = await cluster.failure(deleting());
-    expect(error).to.deep.include({ reason: 'KV_REPLY_FORGOTTEN', details: { revision: 7 } });
+    expect(error).to.deep.include({ reason: 'KV_REPLY_FORGOTTEN', details: { revision: 8 } });
   });
 
   it('returns all at a feature level that cannot compare ranges', async () => {

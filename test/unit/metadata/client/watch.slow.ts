@@ -20,6 +20,7 @@ class Reader {
   }
 }
 
+// The first write of an identity takes one more revision, for the record of its owner number.
 describe('metadata watches', () => {
   let cluster: MetadataCluster;
   let client: TestClient;
@@ -35,14 +36,14 @@ describe('metadata watches', () => {
       const metadata = where === 'client' ? client.metadata : cluster.follower.metadata;
       await put('a/1', 'before');
       const watch = metadata.watch({ prefix: 'a/' });
-      expect(await cluster.run(watch.ready())).to.equal(1);
+      expect(await cluster.run(watch.ready())).to.equal(2);
       const reader = new Reader(watch);
       await put('a/1', '1');
       await put('b', 'other');
       await cluster.run(metadata.txn({ do: [{ put: 'a/2', value: '2' }, { delete: 'a/1' }] }));
       await cluster.clock.advance(100);
-      expect(reader.told).to.deep.equal(['2 a/1=1', '4 -a/1', '4 a/2=2']);
-      expect(watch.revision).to.equal(4);
+      expect(reader.told).to.deep.equal(['3 a/1=1', '6 -a/1', '6 a/2=2']);
+      expect(watch.revision).to.equal(6);
       await cluster.run(watch.close());
       await cluster.run(reader.ended);
       await cluster.clock.advance(100);
@@ -54,7 +55,7 @@ describe('metadata watches', () => {
       for (const value of ['1', '2', '3']) await put('k', value);
       const events: (string | undefined)[] = [];
       const read = async (): Promise<void> => {
-        for await (const { previous } of metadata.watch('k', { fromRevision: 2, withPrevious: true })) {
+        for await (const { previous } of metadata.watch('k', { fromRevision: 3, withPrevious: true })) {
           events.push(previous?.text());
           if (events.length === 2) return;
         }
@@ -100,7 +101,7 @@ describe('metadata watches', () => {
           await world.run(watch.ready());
           const reader = new Reader(watch);
           const expected: string[] = [];
-          let revision = 0;
+          let revision = 1;
           for (const { director, what, lastsMs, puts } of troubles) {
             const { group } = world.director(director);
             if (what === 'cut') world.cut(reading, [world.director(director)]);
@@ -135,13 +136,13 @@ describe('metadata watches', () => {
     await cluster.clock.advance(100);
     for (let at = 0; at < 5; at += 1) await put('other', String(at));
     await cluster.clock.advance(3_000);
-    expect(watch.revision).to.equal(6);
+    expect(watch.revision).to.equal(7);
     for (const director of cluster.directors) cluster.cut(client, [director]);
-    await cluster.run(cluster.leader.metadata.compact(6));
+    await cluster.run(cluster.leader.metadata.compact(7));
     cluster.heal(client);
     await put('k', '2');
     await cluster.clock.advance(60_000);
-    expect(reader.told).to.deep.equal(['1 k=1', '7 k=2']);
+    expect(reader.told).to.deep.equal(['2 k=1', '8 k=2']);
   });
 
   it('keep no events for a slow reader, and report when it has missed some', async () => {
@@ -149,15 +150,15 @@ describe('metadata watches', () => {
     await cluster.run(watch.ready());
     const value = 'x'.repeat(200_000);
     for (let at = 0; at < 60; at += 1) await put(`k${at % 5}`, value);
-    await cluster.run(cluster.leader.metadata.compact(60));
+    await cluster.run(cluster.leader.metadata.compact(61));
     await put('k', 'last');
     const reader = new Reader(watch);
     const error = await cluster.failure(reader.ended as Promise<unknown>);
     expect(error.reason).to.equal('KV_COMPACTED');
-    expect(error.details).to.deep.equal({ oldestRevision: 61 });
+    expect(error.details).to.deep.equal({ oldestRevision: 62 });
     // Events that were already sent are delivered in order, and nothing after them.
     expect(reader.told.length).to.be.within(1, 50);
-    expect(reader.told.map((line) => Number(line.split(' ')[0]))).to.deep.equal(reader.told.map((_, at) => at + 1));
+    expect(reader.told.map((line) => Number(line.split(' ')[0]))).to.deep.equal(reader.told.map((_, at) => at + 2));
   });
 
   it('deliver a revision as a whole even if it is larger than a message', async () => {
@@ -170,7 +171,7 @@ describe('metadata watches', () => {
       const watch = client.metadata.watch({ prefix: '' }, { fromRevision: 1, withPrevious: true });
       for await (const { events } of watch.batches()) {
         batches.push(events.length);
-        if (events.some(({ revision }) => revision === 2)) return;
+        if (events.some(({ revision }) => revision === 3)) return;
       }
     };
     await cluster.run(read());
@@ -220,7 +221,7 @@ describe('metadata watches', () => {
     const only = cluster.connect([cluster.leader]);
     const reader = new Reader(only.metadata.watch('a', { fromRevision: 1 }));
     await cluster.clock.advance(100);
-    expect(reader.told).to.deep.equal(['1 a=1']);
+    expect(reader.told).to.deep.equal(['2 a=1']);
     expect(read).to.deep.equal([[]]);
   });
 

@@ -1,12 +1,15 @@
 import { expect } from 'chai';
-import { Prng, RpcError, silentLogger } from '../../../../src/base/index.js';
+import { decodeByteList, Prng, RpcError, silentLogger } from '../../../../src/base/index.js';
 import type { MetadataBackend } from '../../../../src/metadata/backend.js';
 import { Histories } from '../../../../src/metadata/client/history.js';
+import { CommandBatcher } from '../../../../src/metadata/client/requests/command-batcher.js';
 import { runCommand } from '../../../../src/metadata/client/requests/command-call.js';
 import type { RunCommand } from '../../../../src/metadata/client/requests/command-reply.js';
+import { KeyOrder } from '../../../../src/metadata/client/requests/key-order.js';
 import { SessionManager } from '../../../../src/metadata/client/requests/session-manager.js';
 import { WriteQueue } from '../../../../src/metadata/client/requests/write-queue.js';
 import { encodeReply } from '../../../../src/metadata/protocol/reply-encoder.js';
+import { settleList } from '../../../../src/metadata/store/metadata-store.js';
 import type { WritePriority } from '../../../../src/raft/index.js';
 import { isShed } from '../../../../src/rpc/index.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
@@ -35,6 +38,33 @@ describe('metadata/client: writes to a slow store', () => {
       expect(store.revision).to.equal(store.writes.filter(({ error }) => error?.maybeExecuted !== false).length);
     });
   }
+
+  for (const [retry, sizeBytes] of [
+    ['ifNotExecuted', 10],
+    ['inSession', 8_000],
+  ] as const) {
+    it(`use 85 % of its capacity if all go to one key at 3 times the load (${retry})`, async () => {
+      const { put, clock } = start(1, retry);
+      const writes: Write[] = [];
+      for (let at = 0; at < 10 * 3 * CAPACITY; at += 1) {
+        writes.push(put(1_000, 'normal', sizeBytes, 'k'));
+        await clock.advance(1_000 / (3 * CAPACITY));
+      }
+      expect(writes.filter(({ revision }) => revision !== undefined).length).to.be.at.least(0.85 * 10 * CAPACITY);
+    });
+  }
+
+  it('all succeed again after a stall if they go to one key', async () => {
+    const { store, put, clock } = start(100);
+    const writes: Write[] = [];
+    for (let at = 0; at < 200; at += 1) {
+      store.roundTripMs = at >= 20 && at < 80 ? 5_000 : 100;
+      writes.push(put(1_000, 'normal', 10, 'k'));
+      await clock.advance(40);
+    }
+    await clock.advance(1_000);
+    expect(writes.slice(120).filter(({ revision }) => revision === undefined)).to.deep.equal([]);
+  });
 
   it('all succeed in order if a burst fits its deadline, and a high-priority write overtakes those that wait', async () => {
     const { put, offer, clock } = start(1);
@@ -85,9 +115,9 @@ describe('metadata/client: writes to a slow store', () => {
       put();
       await clock.advance(100);
       Object.assign(store, { isDown: true, downReason: 'NOT_CONNECTED' });
-      put();
+      put(1_000, 'normal', 50_000, 'k');
       store.isDown = false;
-      put();
+      put(1_000, 'normal', 10, 'k');
       await clock.advance(100);
       expect(store.writes.map(({ revision }) => revision)).to.deep.equal([1, 2, 3]);
     });
@@ -155,6 +185,8 @@ describe('metadata/client: writes to a slow store', () => {
         position: 0,
         isExempt: false,
         isReady: true,
+        hasSteppedAside: false,
+        stepAside: () => false,
         ended: false,
         admitted: () => undefined,
         rejected: () => undefined,
@@ -215,9 +247,21 @@ function start(roundTripMs: number, retry: 'inSession' | 'ifNotExecuted' = 'inSe
   const sessions = new SessionManager({ backend: {}, clock, logger: silentLogger, run });
   const queue = new WriteQueue(clock, {});
   const sessionless = { high: queue, normal: queue, low: queue };
-  const backend = { execute } as MetadataBackend;
+  const executeAll: MetadataBackend['execute'] = (requests, timeoutMs, settle, priority) => {
+    const list = decodeByteList(requests) ?? [];
+    void settleList(
+      list.map(
+        (request) => new Promise((resolve, reject) => execute(request, timeoutMs, { resolve, reject }, priority)),
+      ),
+      settle,
+    );
+  };
+  const backend = { execute, executeAll } as MetadataBackend;
+  const batcher = (priority: WritePriority) => new CommandBatcher(backend, priority);
   const host = {
     backend,
+    order: new KeyOrder(),
+    batchers: { high: batcher('high'), normal: batcher('normal'), low: batcher('low') },
     clock,
     random: new Prng('x'),
     histories: new Histories(),
@@ -225,10 +269,15 @@ function start(roundTripMs: number, retry: 'inSession' | 'ifNotExecuted' = 'inSe
     lowSessions: sessions,
     sessionless,
   };
-  const put = (timeoutMs = 1_000, priority: WritePriority = 'normal', sizeBytes = 4_000): Write => {
+  const put = (
+    timeoutMs = 1_000,
+    priority: WritePriority = 'normal',
+    sizeBytes = 4_000,
+    key = `k${store.writes.length}`,
+  ): Write => {
     const command = {
       type: 'put',
-      key: 'k',
+      key,
       value: BYTES.subarray(0, sizeBytes),
       lease: 0,
       returnPrevious: false,

@@ -1,11 +1,11 @@
 import { expect } from 'chai';
 import { nodeId, Prng } from '../../../../src/base/index.js';
 import { LeaseTable } from '../../../../src/metadata/machine/lease-table.js';
-import { drawLeaseId, leaseOwner } from '../../../../src/metadata/protocol/lease-id.js';
+import { drawLeaseId, preferredOwner } from '../../../../src/metadata/protocol/lease-id.js';
 
 describe('the leases of the metadata', () => {
   const random = new Prng('leases');
-  const [greedy, modest] = ['greedy', 'modest'].map((id) => leaseOwner({ role: 'client', id: nodeId(id) })) as [
+  const [greedy, modest] = ['greedy', 'modest'].map((id) => preferredOwner({ role: 'client', id: nodeId(id) })) as [
     number,
     number,
   ];

@@ -6,7 +6,11 @@ import { KvHarness, levelTxn, put } from '../machine/kv-harness.js';
 
 describe('metadata: large requests at feature level 5', () => {
   it('do not pass the guard unchecked because they have too many operations to be decoded', () => {
-    const guard = new RequestGuard({ machine: new KvHarness().atLevel(5).machine, random: new Prng(1) });
+    const guard = new RequestGuard({
+      machine: new KvHarness().atLevel(5).machine,
+      owners: { find: () => 0 },
+      random: new Prng(1),
+    });
     const user = { role: 'client', id: 'c1' as NodeId, may: () => true, demand: () => undefined } as const;
     for (const length of [LIMITS.kvTxnOpsMax + 1, LIMITS.kvTxnStepsMax + 1]) {
       const thenOps = Array.from({ length }, (_, at) => put(`k${at}`, ''));

@@ -8,7 +8,7 @@ describe('metadata: a command whose range is split', () => {
   it('is rejected if its session has a reply of another shape for its sequence number', async () => {
     const cluster = new MetadataCluster();
     const { store } = cluster.leader;
-    const guard = new RequestGuard({ machine: store.machine, random: new Prng(1) });
+    const guard = new RequestGuard({ machine: store.machine, owners: { find: () => 0 }, random: new Prng(1) });
     const user = { role: 'client', id: 'c1' as NodeId, may: () => true, demand: () => undefined } as const;
     const submit = (command: KvCommand, id?: number): Promise<Uint8Array> => {
       const session = id === undefined ? undefined : { id, sequence: 1, acknowledged: 0 };
