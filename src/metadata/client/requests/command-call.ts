@@ -198,8 +198,10 @@ export class CommandCall implements SharedPut, QueuedWrite {
     this.timer?.cancel();
     this.admission = admission;
     if (this.needsSession) {
+      const { session: former, sequence } = this;
       this.session = this.sessions.session;
       this.sequence = this.session.allocateSequence();
+      former?.finish(sequence); // The keys of its later, unanswered writes wait for that.
     }
     this.attempt();
   }

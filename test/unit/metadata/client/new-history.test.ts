@@ -224,6 +224,17 @@ for (const [kind, contentsOf] of Object.entries(KINDS)) {
         expect((await run(other.get('once')))?.version).to.equal(1);
       });
 
+      it('writes a key again whose last write was abandoned behind one that has continued', async () => {
+        const controller = new AbortController();
+        store.isDown = true;
+        const continued = client.put('continued', 'v');
+        const abandoned = errorOf(client.put('k', 'old', { signal: controller.signal }));
+        controller.abort();
+        const other = replace();
+        await run(Promise.all([continued, abandoned, client.put('k', 'new')]));
+        expect((await run(other.get('k')))?.text()).to.equal('new');
+      });
+
       it('keeps the order of the queued writes', async () => {
         store.isDown = true;
         const writes = ['1', '2', '3'].map((value) => client.put('k', value));
