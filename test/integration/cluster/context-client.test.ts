@@ -87,9 +87,10 @@ describe('the client of a handler', () => {
           .total(['rope'])
           .catch(() => 0)) === 0,
     );
-    const error = await errorOf(client.service(Cart).total(['rope']));
-    expect(error.code).to.equal('PERMISSION_DENIED');
-    expect(error.message).to.include("`flotilla access grant worker:w1 'call:prices.price'`");
+    expect(await errorOf(client.service(Cart).total(['rope']))).to.include({ reason: 'HANDLER_FAILED' });
+    expect(await loggedFor(client.service(Cart).total(['rope']))).to.include(
+      "`flotilla access grant worker:w1 'call:prices.price'`",
+    );
     expect(await loggedFor(client.service(Cart).remember('a'))).to.include("worker:w1 'write:note'`");
   });
 

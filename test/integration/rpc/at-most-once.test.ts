@@ -59,11 +59,11 @@ describe('an error after a handler has started', () => {
   const CASES: Record<string, [RpcError['reason'], () => Promise<unknown>]> = {
     'a call through the handler’s own channel': ['APPLICATION', () => client().nested('call')],
     'a stream through the handler’s own channel': ['APPLICATION', () => client().nested('stream')],
-    'an input that the handler’s own channel cannot send': ['INPUT_INVALID', () => client().nested('input')],
+    'an input that the handler’s own channel cannot send': ['HANDLER_FAILED', () => client().nested('input')],
     'a later message that fails the schema': ['INPUT_INVALID', () => client().upload(['a', 1 as never])],
     'a later message that is too large': ['MESSAGE_TOO_LARGE', () => client().upload(['a', 'x'.repeat(200_000)])],
     'an input that fails': ['INPUT_CONSUMED', () => client().upload(failingInput())],
-    'reply headers that cannot be sent': ['INPUT_INVALID', () => collect(client().replies('header'))],
+    'reply headers that cannot be sent': ['HANDLER_FAILED', () => collect(client().replies('header'))],
     'a reply that the client cannot read': [
       'APPLICATION',
       () => collect(client().replies('text', { onHeaders: throwBusy })),
