@@ -15,6 +15,7 @@ import {
 } from '../../../src/index.js';
 import { jobs } from '../../../src/jobs/index.js';
 import { definePartitioned, implementPartitioned } from '../../../src/partitions/index.js';
+import { Feed, type Subscription } from './feed.js';
 import { marker } from './markers.js';
 
 const idempotent = true;
@@ -30,13 +31,22 @@ const METHODS = {
   echo: unary<string, string>({ idempotent }),
   charge: unary<string, string>(),
   statement: unary<string, string>({ idempotent }),
+  byKey: unary<string, string | undefined>({ idempotent }),
+  relay: serverStream<Subscription, string>(),
   lines: serverStream<string, string>({ idempotent }),
   statements: batched<string, string>({ sizeMax: 8, idempotent }),
   decline: unary<string, never>(),
   viaInput: unary<Order, string>({ idempotent }),
   viaCaller: unary<Order, string>({ idempotent }),
+  viaKey: unary<Order, string | undefined>({ idempotent }),
   login: unary({ input: Pin }),
   findRow: withErrors(unary<string, never>(), { NOT_FOUND: v.object({ name: v.string() }) }),
+  badDetails: withErrors(unary<string, never>(), { NOT_FOUND: v.object({ name: v.string() }) }),
+  deny: unary<string, never>(),
+  badDenial: unary<string, unknown>(),
+  badFilter: unary<string, unknown>(),
+  badStreamFilter: unary<string, unknown>(),
+  badKey: unary<string, unknown>(),
   badOutput: unary({ input: v.string(), output: Pin }),
   badNestedInput: unary<string, unknown>(),
   badUpstream: unary<string, never>(),
@@ -54,11 +64,20 @@ function tenantOf(context: CallContext): string {
 const accountOf = (context: CallContext) => marker(tenantOf(context), 'account');
 const columnOf = (context: CallContext) => marker(tenantOf(context), 'column');
 
+/** It matches no worker, and the error then lists the tags of one that it nearly matches. */
+const planOf = (context: CallContext) => ({
+  filter: `${tenantOf(context)}-plan=${marker(tenantOf(context), 'filter')}`,
+});
+
 function implementBank(service: typeof Bank) {
   return implement(service, {
     echo: (text) => text,
     charge: (text) => text,
     statement: (_month, context) => accountOf(context),
+    byKey: (_month, { fairnessKey }) => fairnessKey,
+    async *relay(subscription, { client }) {
+      for await (const { text } of client.service(Feed).follow(subscription)) yield text;
+    },
     async *lines(_month, context) {
       yield accountOf(context);
     },
@@ -74,11 +93,28 @@ function implementBank(service: typeof Bank) {
       const headers = userOf(parent) === undefined ? { tenant: parent.peer.id } : {};
       return await (await jobs(parent.client).service(Bank).statement('may', { id: child, parent, headers })).result();
     },
+    async viaKey({ child }, parent): Promise<string | undefined> {
+      const options = { id: child, parent, fairnessKey: marker(tenantOf(parent), 'key') };
+      return await (await jobs(parent.client).service(Bank).byKey('may', options)).result();
+    },
     login: () => true,
     findRow(_name, context) {
       const row = { name: accountOf(context), passwordHash: columnOf(context) };
       throw declaredError(METHODS.findRow, 'NOT_FOUND', 'the user is deleted', { details: row });
     },
+    badDetails(_name, context) {
+      const row = { name: null, passwordHash: columnOf(context) };
+      throw new RpcError('NOT_FOUND', 'the user is deleted', { details: row });
+    },
+    deny(tenant) {
+      const details = { column: marker(tenant, 'column') };
+      throw new RpcError('PERMISSION_DENIED', marker(tenant, 'denial'), { details });
+    },
+    badDenial: (_input, context): Promise<unknown> => context.client.service(Bank).deny(tenantOf(context)),
+    badFilter: (_input, context): Promise<unknown> => context.client.service(Bank).echo('', planOf(context)),
+    badStreamFilter: (_input, context): Promise<unknown> =>
+      Array.fromAsync(context.client.service(Bank).lines('', planOf(context))),
+    badKey: (_input, context) => context.client.metadata.put(marker(tenantOf(context), 'filter').repeat(10_000), ''),
     badOutput: (_input, context) => ({ pin: columnOf(context) }) as never,
     badNestedInput: (_input, context): Promise<unknown> =>
       context.client.service(Bank).login({ pin: columnOf(context) } as never),

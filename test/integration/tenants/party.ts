@@ -21,6 +21,11 @@ export class Party {
     return marker(this.name, 'input');
   }
 
+  /** The options of its calls and jobs. */
+  get options(): { fairnessKey: string; filter: string } {
+    return { fairnessKey: marker(this.name, 'key'), filter: `${this.name}-route=${marker(this.name, 'route')}` };
+  }
+
   /** Resolves to the result or the error of `action`, and records it. */
   async attempt(action: () => unknown): Promise<unknown> {
     const outcome = await Promise.resolve()

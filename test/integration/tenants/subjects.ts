@@ -4,6 +4,7 @@ import { type JobMethod, jobs } from '../../../src/jobs/index.js';
 import { definePartitioned } from '../../../src/partitions/index.js';
 import { until } from '../cluster/support.js';
 import { Bank, Branch, Lockers, Vault } from './bank.js';
+import { Feed, type Subscription } from './feed.js';
 import type { Party } from './party.js';
 
 /** Something that a tenant has begun. */
@@ -16,8 +17,8 @@ export interface Work {
 
 export interface Subject {
   begin(party: Party, id: string, service: string): Promise<Work>;
-  /** Whether the outcome is an error that contains no marker at all. */
-  readonly isMistake?: boolean;
+  /** What the outcome contains, if not a marker of its tenant. */
+  readonly expected?: RegExp;
 }
 
 export type Moves = Record<string, (other: Party) => unknown>;
@@ -31,7 +32,8 @@ const order: InputOf = (party, id) => ({ child: id, text: party.input });
 
 function call(method: string, inputOf = sameInput): Subject {
   const begin = async (party: Party, id: string, service: string) => ({
-    outcome: () => party.client.callWorker(`${service}.${method}`, inputOf(party, id)),
+    outcome: () =>
+      party.client.callWorker(`${service}.${method}`, inputOf(party, id), party.options.filter, party.options),
   });
   return { begin };
 }
@@ -46,9 +48,26 @@ const STREAM: Subject = {
   }),
 };
 
-function httpCall(method: string, inputOf = sameInput): Subject {
+/** The ways to follow a tenant's feed. Each yields the texts of its events. */
+export const FEEDS: Record<string, (party: Party, until: Subscription['until'] & {}) => AsyncIterable<string>> = {
+  async *directly({ client, input }, until) {
+    for await (const { text } of client.service(Feed).follow({ account: input, until })) yield text;
+  },
+  'through a handler': ({ client, input }, until) => client.service(Bank).relay({ account: input, until }),
+  'through a pool': ({ client, input }, until) => client.service(Branch).relay({ account: input, until }),
+};
+
+function resumed(follow: (typeof FEEDS)[string]): Subject {
+  const begin = async (party: Party) => ({ outcome: () => Array.fromAsync(follow(party, 'failure')) });
+  return { begin, expected: LAST_EVENT };
+}
+
+const LAST_EVENT = /secret-input 2/;
+const subscription: InputOf = (party) => ({ account: party.input, until: 'failure' });
+
+function httpCall(method: string, inputOf = sameInput, headers = {}): Subject {
   const begin = async (party: Party, id: string, service: string) => ({
-    outcome: () => party.http('POST', `/${service}/${method}`, inputOf(party, id)),
+    outcome: () => party.http('POST', `/${service}/${method}`, inputOf(party, id), headers),
   });
   return { begin };
 }
@@ -201,12 +220,30 @@ const LOCK: Subject = {
   },
 };
 
-const MISTAKES = ['badOutput', 'badNestedInput', 'badUpstream'];
+/** Methods whose errors contain no marker at all, and what they contain instead. */
+const MISTAKES = {
+  badOutput: /OUTPUT_INVALID/,
+  badNestedInput: /HANDLER_FAILED/,
+  badUpstream: /HANDLER_FAILED/,
+  badDetails: /omitted/,
+  badDenial: /HANDLER_FAILED/,
+  badFilter: /unavailable/i,
+  badStreamFilter: /unavailable/i,
+  badKey: /failureId/,
+};
 const wrongPin: InputOf = (party) => ({ pin: party.input });
 
 export const SUBJECTS: Record<string, Subject> = {
   'a call': call('statement'),
   'a stream': STREAM,
+  'a call that answers by its fairness key': call('byKey'),
+  ...Object.fromEntries(
+    Object.entries(FEEDS).map(([how, follow]) => [`a stream that resumes ${how}`, resumed(follow)]),
+  ),
+  'a nested stream that resumes, over HTTP': {
+    ...httpCall('relay', subscription, { accept: 'text/event-stream' }),
+    expected: LAST_EVENT,
+  },
   'a batched call': call('statements'),
   'a declared error': call('findRow'),
   'a rejected input': call('login', wrongPin),
@@ -232,11 +269,11 @@ export const SUBJECTS: Record<string, Subject> = {
   'the stream of a partition': partition((client, id) => Array.fromAsync(Lockers.at(client, { key: id }).follow(id))),
   'a call of all partitions': partition((client, id) => Lockers.all(client).get(id)),
   ...Object.fromEntries(
-    MISTAKES.flatMap((method) => [
-      [`${method} in a call`, { ...call(method), isMistake: true }],
-      [`${method} over HTTP`, { ...httpCall(method), isMistake: true }],
-      [`${method} in a job`, { ...job(method, sameInput, personalMoves), isMistake: true }],
+    Object.entries(MISTAKES).flatMap(([method, expected]) => [
+      [`${method} in a call`, { ...call(method), expected }],
+      [`${method} over HTTP`, { ...httpCall(method), expected }],
+      [`${method} in a job`, { ...job(method, sameInput, personalMoves), expected }],
     ]),
   ),
-  'a job with a rejected input': { ...job('login', wrongPin, readMoves), isMistake: true },
+  'a job with a rejected input': { ...job('login', wrongPin, readMoves), expected: /INPUT_INVALID/ },
 };

@@ -6,12 +6,13 @@ import { expect } from 'chai';
 import { pino } from 'pino';
 import { type Logger, Prng, sample } from '../../../src/base/index.js';
 import { createGateway } from '../../../src/http/index.js';
-import { Cluster, ClusterClient, inThreads, readiness } from '../../../src/index.js';
+import { Cluster, ClusterClient, inThreads, readiness, type Worker } from '../../../src/index.js';
 import { standardLogger } from '../../../src/system/index.js';
 import { Bank, Branch, bank, lockers, Vault, vaults } from './bank.js';
-import { DATABASE_URL, marker, markersIn, TENANTS, textOf } from './markers.js';
+import { eventsOf, feed } from './feed.js';
+import { DATABASE_URL, LOGGED, marker, markersIn, RETURNED, TAGS, TENANTS, textOf } from './markers.js';
 import { Party } from './party.js';
-import { ACTOR, type Moves, SUBJECTS, type Subject } from './subjects.js';
+import { ACTOR, FEEDS, type Moves, SUBJECTS, type Subject } from './subjects.js';
 
 const SEED = process.env.SEED ?? process.env.SAMPLE_SEED ?? '1';
 const PATHS = ['/livez', '/readyz', '/healthz', '/metrics', '/status', '/'];
@@ -32,14 +33,16 @@ for (const protocol of ['quic', 'tcp'] as const) {
     const log: string[] = [];
     const logger = recordingLogger(log);
     const options = { logger, transport: { protocol } };
-    const services = [bank, vaults, lockers, inThreads(Branch, new URL('./bank.js', import.meta.url), { threads: 1 })];
+    const services = [bank, vaults, lockers, inThreads(Branch, new URL('./bank.js', import.meta.url), { threads: 2 })];
     const deposits: { owner: Party; id: string }[] = [];
     let cluster: Cluster;
     let gateway: ReturnType<typeof createGateway>;
+    let feedWorker: Worker;
     let parties: Party[];
 
     before(async () => {
-      cluster = await Cluster.local({ ...options, workers: 1, services, operators: ['operator'] });
+      cluster = await Cluster.local({ ...options, workers: 1, services, tags: () => TAGS, operators: ['operator'] });
+      feedWorker = await cluster.addWorker({ services: [feed] });
       const users = new Map(TENANTS.map((name) => [`Bearer ${marker(name, 'token')}`, name]));
       const authenticate = (request: Request) => users.get(request.headers.get('authorization') ?? '');
       const names = Object.keys(Bank.methods).flatMap((method) => [`bank.${method}`, `branch.${method}`]);
@@ -56,9 +59,10 @@ for (const protocol of ['quic', 'tcp'] as const) {
     });
 
     function expectNoLeak(steps: readonly string[]): void {
-      const logged = log.splice(0).filter((line) => markersIn(line).length > 0);
+      const loggable = TENANTS.flatMap((name) => LOGGED.map((origin) => marker(name, origin)));
+      const logged = log.splice(0).filter((line) => markersIn(line).some((found) => !loggable.includes(found)));
       const received = parties.flatMap((party) => {
-        const allowed = [party.input, marker(party.name, 'account')];
+        const allowed = RETURNED.map((origin) => marker(party.name, origin));
         const leaks = markersIn(party.received.splice(0)).filter((found) => !allowed.includes(found));
         return leaks.map((leak) => `${party.name} got ${leak}`);
       });
@@ -84,7 +88,7 @@ for (const protocol of ['quic', 'tcp'] as const) {
       const outcome = await owner.attempt(work.outcome);
       expectNoLeak(steps);
       // The owner still gets what it has asked for, so rejecting everybody does not pass.
-      const expected = subject.isMistake ? /_INVALID|HANDLER_FAILED/ : new RegExp(`${owner.name}-secret-`);
+      const expected = subject.expected ?? new RegExp(`${owner.name}-secret-`);
       expect(textOf(outcome), steps.join('; ')).to.match(expected);
     }
 
@@ -92,6 +96,21 @@ for (const protocol of ['quic', 'tcp'] as const) {
       it(`are kept apart in ${name}`, async () => {
         const random = new Prng(`${SEED} ${protocol} ${name}`);
         for (const service of ['bank', 'branch']) await runEpisode(subject, `${service}-${index}`, service, random);
+      });
+    }
+
+    for (const [how, follow] of Object.entries(FEEDS)) {
+      it(`keep their own feeds ${how} when its worker drains`, async () => {
+        const feeds = parties.map((party) => follow(party, 'drain')[Symbol.asyncIterator]());
+        const first = await Promise.all(feeds.map(async (events) => (await events.next()).value));
+        const drained = feedWorker;
+        feedWorker = await cluster.addWorker({ services: [feed] });
+        await drained.drain();
+        for (const [at, party] of parties.entries()) {
+          const rest = await Array.fromAsync({ [Symbol.asyncIterator]: () => feeds[at]! });
+          expect([first[at], ...rest]).to.deep.equal(eventsOf(party.input));
+        }
+        expectNoLeak(['a drain']);
       });
     }
 
