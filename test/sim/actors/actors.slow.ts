@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import * as v from 'valibot';
 import { shardOfKey } from '../../../src/actors/definition/index.js';
 import { type Actor, type ActorOptions, defineActor, implementActor } from '../../../src/actors/index.js';
-import { RpcError } from '../../../src/base/index.js';
+import { RpcError, silentLogger } from '../../../src/base/index.js';
 import type { ClusterClient } from '../../../src/client/index.js';
 import { publicError } from '../../../src/http/errors.js';
 import { type CallContext, type Implementation, serverStream, unary } from '../../../src/rpc/index.js';
@@ -26,11 +26,13 @@ describe('actors', () => {
   let client: ClusterClient;
   let cells: Implementation;
   let workers: Worker[];
+  const logged: string[] = [];
   let script: (actor: Actor<unknown>, context: CallContext) => unknown;
   let activations: number;
 
   async function start(count: number, options: Partial<ActorOptions<typeof METHODS, unknown>> = {}, isGranted = true) {
     cluster = new ActorCluster('actors');
+    cluster.logger = { ...silentLogger, error: (fields) => void logged.push(String(Reflect.get(fields, 'err'))) };
     activations = 0;
     cells = implementActor(Cell, {
       state: (): unknown => {
@@ -203,13 +205,13 @@ describe('actors', () => {
   it('keep their state when a handler throws or a save is rejected', async () => {
     await start(1);
     await run(at().add(1));
-    const scripts: Record<string, typeof script> = {
-      HANDLER_FAILED: () => expect.fail('a mistake'),
-      KV_TOO_LARGE: (cell) => cell.save(new Uint8Array(2_200_000)),
-      OUTPUT_INVALID: (cell) => cell.save(() => 1),
-      INPUT_INVALID: () => at('').get(),
-    };
-    for (const [reason, each] of Object.entries(scripts)) {
+    const scripts: [string, typeof script][] = [
+      ['HANDLER_FAILED', () => expect.fail('a mistake')],
+      ['KV_TOO_LARGE', (cell) => cell.save(new Uint8Array(2_200_000))],
+      ['OUTPUT_INVALID', (cell) => cell.save(() => 1)],
+      ['HANDLER_FAILED', () => at('').get()],
+    ];
+    for (const [reason, each] of scripts) {
       script = each;
       expect(await failure(at().run())).to.include({ reason, maybeExecuted: true });
       expect(await run(at().get())).to.equal(1);
@@ -300,7 +302,8 @@ describe('actors', () => {
   it('do not read a state of another format', async () => {
     await start(1);
     await run(cluster.operator.metadata.put('flotilla/actors/cell/state/a', Uint8Array.of(4, 0)));
-    expect((await failure(at().add(1))).message).to.match(/has format 4, but this version reads format 3/);
+    expect(await failure(at().add(1))).to.include({ code: 'FAILED_PRECONDITION', maybeExecuted: false });
+    expect(logged.at(-1)).to.match(/has format 4, but this version reads format 3/);
     await run(cluster.operator.metadata.put('flotilla/actors/cell/state/b', Uint8Array.of(1, 7)));
     expect(await run(at('b').get())).to.equal(7);
   });
