@@ -29,6 +29,7 @@ interface Order {
 
 const METHODS = {
   echo: unary<string, string>({ idempotent }),
+  rate: unary<string, string>({ idempotent, shared: true }),
   charge: unary<string, string>(),
   statement: unary<string, string>({ idempotent }),
   byKey: unary<string, string | undefined>({ idempotent }),
@@ -72,6 +73,7 @@ const planOf = (context: CallContext) => ({
 function implementBank(service: typeof Bank) {
   return implement(service, {
     echo: (text) => text,
+    rate: () => 'the same for everyone',
     charge: (text) => text,
     statement: (_month, context) => accountOf(context),
     byKey: (_month, { fairnessKey }) => fairnessKey,

@@ -1,6 +1,6 @@
 /** What one tenant can own, and what the other can try with the same id. */
 import { setTimeout } from 'node:timers/promises';
-import { type JobMethod, jobs } from '../../../src/jobs/index.js';
+import { childrenOf, type JobMethod, jobs } from '../../../src/jobs/index.js';
 import { definePartitioned } from '../../../src/partitions/index.js';
 import { until } from '../cluster/support.js';
 import { Bank, Branch, Lockers, Vault } from './bank.js';
@@ -72,24 +72,19 @@ function httpCall(method: string, inputOf = sameInput, headers = {}): Subject {
   return { begin };
 }
 
-/** Every client may read the result of a job that depends only on its input, if it asks for that job by its id. */
-function inputMoves(name: string, id: string): Moves {
+/** What the other tenant can try against a job, without changing it. */
+function readMoves(name: string, id: string): Moves {
   const of = (party: Party): JobMethod => jobs(party.client).method(name);
   const transaction = { do: [{ put: `orders/${id}`, value: 'paid' }] };
   return {
     'submits in bulk': async (other) => (await of(other).all([{ id, input: other.input }]))[0]?.result(),
     'submits with a transaction': async (other) => (await of(other)(other.input, { id, transaction })).result(),
-    'reads the input': (other) => of(other).get(id).input(),
-  };
-}
-
-function readMoves(name: string, id: string): Moves {
-  const of = (party: Party): JobMethod => jobs(party.client).method(name);
-  return {
+    'submits without a fairness key': async (other) => (await of(other)('may', { id })).result(),
     'submits by id alone': async (other) => (await of(other)('may', { id, matchBy: 'id' })).result(),
     'reads the input': (other) => of(other).get(id).input(),
     'reads the result': (other) => of(other).get(id).result(),
     'reads the status': (other) => of(other).get(id).status(),
+    'reads the children': (other) => childrenOf(of(other).get(id)),
     'follows the progress': async (other) => {
       for await (const update of of(other).get(id).progress()) other.received.push(update);
     },
@@ -97,7 +92,7 @@ function readMoves(name: string, id: string): Moves {
   };
 }
 
-function personalMoves(name: string, id: string): Moves {
+function jobMoves(name: string, id: string): Moves {
   const of = (party: Party): JobMethod => jobs(party.client).method(name);
   return {
     ...readMoves(name, id),
@@ -105,34 +100,44 @@ function personalMoves(name: string, id: string): Moves {
     removes: (other) => of(other).get(id).remove(),
     'cancels all': (other) => of(other).cancelAll({ state: 'delayed' }),
     retries: (other) => of(other).get(id).retry(),
+    'pauses the method': (other) => of(other).configure({ paused: true }),
   };
 }
 
-function job(method: string, inputOf: InputOf, movesOf: typeof inputMoves): Subject {
+function job(method: string, inputOf = sameInput): Subject {
   return {
     async begin(party, id, service) {
       const name = `${service}.${method}`;
-      const submit = jobs(party.client).method(name);
-      // An earlier job shows whether the method depends on its caller, and the delay lets moves find a waiting job.
-      await party.attempt(async () => (await submit(inputOf(party, id), { attempts: 1 })).result());
-      const handle = await submit(inputOf(party, id), { id, attempts: 1, delayMs: 20 });
-      return { outcome: () => handle.result(), moves: movesOf(name, id) };
+      // The delay lets moves find a waiting job.
+      const options = { ...party.options, id, attempts: 1, delayMs: 20 };
+      const handle = await jobs(party.client).method(name)(inputOf(party, id), options);
+      return { outcome: () => handle.result(), moves: jobMoves(name, id) };
     },
   };
 }
 
-function parent(method: string, childMoves: (id: string) => Moves): Subject {
+/** The other tenant may read its result and status, but neither its input nor its filter. */
+const SHARED_JOB: Subject = {
+  async begin({ client, input, options }, id, service) {
+    const name = `${service}.rate`;
+    const handle = await jobs(client).method(name)(input, { id, filter: options.filter, delayMs: 20 });
+    return { outcome: () => handle.result(), moves: readMoves(name, id) };
+  },
+  expected: /the same for everyone/,
+};
+
+function parent(method: string, child: string): Subject {
   return {
     async begin(party, id, service) {
       const submit = jobs(party.client).method(`${service}.${method}`);
-      const handle = await submit(order(party, id), { id: `${party.name}/${id}` });
+      const handle = await submit(order(party, id), { id: `${party.name}/${id}`, attempts: 1 });
       await handle.result();
-      return { outcome: () => handle.result(), moves: childMoves(id) };
+      return { outcome: () => handle.result(), moves: jobMoves(`bank.${child}`, id) };
     },
   };
 }
 
-function httpJob(method: string, inputOf: InputOf, isPersonal: boolean): Subject {
+function httpJob(method: string, inputOf = sameInput): Subject {
   return {
     async begin(party, id, service) {
       const headers = { prefer: 'respond-async', 'idempotency-key': id };
@@ -150,7 +155,7 @@ function httpJob(method: string, inputOf: InputOf, isPersonal: boolean): Subject
       const moves: Moves = {
         'gets the URL': (other) => other.http('GET', accepted.path),
         'deletes the URL': (other) => other.http('DELETE', accepted.path),
-        ...(isPersonal ? personalMoves : inputMoves)(`${service}.${method}`, accepted.id),
+        ...jobMoves(`${service}.${method}`, accepted.id),
       };
       return { outcome, moves };
     },
@@ -250,19 +255,23 @@ export const SUBJECTS: Record<string, Subject> = {
   'an HTTP call': httpCall('statement'),
   'a declared error over HTTP': httpCall('findRow'),
   'a rejected input over HTTP': httpCall('login', wrongPin),
-  'a job': job('echo', ownInput, inputMoves),
-  'a job that is not idempotent': job('charge', ownInput, inputMoves),
-  'a personal job': job('statement', sameInput, personalMoves),
-  'a personal stream as a job': job('lines', sameInput, personalMoves),
-  'a personal batched job': job('statements', sameInput, personalMoves),
-  'a personal job that fails': job('decline', sameInput, personalMoves),
-  'a personal job with a declared error': job('findRow', sameInput, personalMoves),
-  'a child': parent('viaInput', (id) => inputMoves('bank.echo', id)),
-  'a personal child': parent('viaCaller', (id) => personalMoves('bank.statement', id)),
-  'an HTTP job': httpJob('echo', ownInput, false),
-  'a personal HTTP job': httpJob('statement', sameInput, true),
-  'the child of an HTTP job': httpJob('viaInput', order, false),
-  'the personal child of an HTTP job': httpJob('viaCaller', (_party, id) => ({ child: id }), true),
+  'a job': job('echo', ownInput),
+  'a job that is not idempotent': job('charge', ownInput),
+  'a job that answers by its caller': job('statement'),
+  'a job that answers by its fairness key': job('byKey'),
+  'a stream as a job': job('lines'),
+  'a nested stream that resumes, as a job': { ...job('relay', subscription), expected: LAST_EVENT },
+  'a batched job': job('statements'),
+  'a job that fails': job('decline'),
+  'a job with a declared error': job('findRow'),
+  'a shared job': SHARED_JOB,
+  'a child': parent('viaInput', 'echo'),
+  'a child that answers by a header': parent('viaCaller', 'statement'),
+  'a child that answers by its fairness key': parent('viaKey', 'byKey'),
+  'an HTTP job': httpJob('echo', ownInput),
+  'an HTTP job that answers by its user': httpJob('statement'),
+  'the child of an HTTP job': httpJob('viaInput', order),
+  'the child of an HTTP job that answers by its user': httpJob('viaCaller', (_party, id) => ({ child: id })),
   'an actor': ACTOR,
   'a lock': LOCK,
   'a partition': partition((client, id) => Lockers.at(client, { key: id }).get(id)),
@@ -272,8 +281,8 @@ export const SUBJECTS: Record<string, Subject> = {
     Object.entries(MISTAKES).flatMap(([method, expected]) => [
       [`${method} in a call`, { ...call(method), expected }],
       [`${method} over HTTP`, { ...httpCall(method), expected }],
-      [`${method} in a job`, { ...job(method, sameInput, personalMoves), expected }],
+      [`${method} in a job`, { ...job(method), expected }],
     ]),
   ),
-  'a job with a rejected input': { ...job('login', wrongPin, readMoves), expected: /INPUT_INVALID/ },
+  'a job with a rejected input': { ...job('login', wrongPin), expected: /INPUT_INVALID/ },
 };
