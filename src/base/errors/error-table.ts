@@ -27,7 +27,7 @@ export const RPC_REASONS = table({
     arrived: 'atHandler',
     againstPeer: true,
     passing: 'unknown',
-    meaning: 'the handler threw an error that is not an RpcError, or its thread or process crashed',
+    meaning: 'the handler threw an exception, made an invalid or denied request, or its thread or process crashed',
     remedy: "search the server log for the error's failureId; the error text is not sent to callers",
   },
   CANCELLED_BY_CALLER: {
