@@ -1,7 +1,7 @@
 import { createHash, randomUUID } from 'node:crypto';
-import { FlotillaError, LIMITS, REASONS, RpcError, setOrigin } from '../base/index.js';
+import { FlotillaError, isRecord, LIMITS, REASONS, RpcError, setOrigin } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
-import type { JobError, JobMethod, JobSnapshot } from '../jobs/index.js';
+import type { JobCaller, JobError, JobMethod, JobSnapshot } from '../jobs/index.js';
 import { USER_HEADER } from '../rpc/index.js';
 import { toJsonForm } from './browser/json-form.js';
 import { errorJson, publicError, Rejection } from './errors.js';
@@ -85,9 +85,9 @@ export class JobRoutes {
       throw new Rejection('KIND_MISMATCH', 'use GET or DELETE', 405);
     }
     const user = (await exchange.prepare(() => authenticate(name)))[USER_HEADER];
-    const job = (await this.jobsOf(name)).get(idOf(name, token));
+    const job = (await this.jobsOf(name, user)).get(idOf(name, token));
     const read = async (): Promise<JobSnapshot> => {
-      const status = await job.status();
+      const status = await job.status().catch((error: unknown) => unlessForeign(error, exchange));
       if (status === undefined || status.user !== user) throw new Rejection('JOB_UNKNOWN', 'you have no such job');
       return status;
     };
@@ -104,8 +104,13 @@ export class JobRoutes {
     return kind === 'clientStream' || kind === 'bidiStream';
   }
 
-  private async jobsOf(name: string): Promise<JobMethod> {
-    return (await import('../jobs/index.js')).jobs(this.client).methodWith(name, this.exposure.jobDefinitionOf(name));
+  /** @param user for whom the requests are made. A gateway on a worker's client reaches no job of a user without that. */
+  private async jobsOf(name: string, user?: string): Promise<JobMethod> {
+    const { client } = this;
+    const unary: JobCaller['unary'] = (method, input, options) =>
+      client.unary(method, input, { ...options, headers: { [USER_HEADER]: user as string } });
+    const caller = user === undefined ? client : ({ unary } as JobCaller);
+    return (await import('../jobs/index.js')).jobs(caller).methodWith(name, this.exposure.jobDefinitionOf(name));
   }
 }
 
@@ -125,6 +130,16 @@ function rejectSubmit(error: unknown): never {
   if (reason !== 'MESSAGE_TOO_LARGE') throw error;
   const limits = `${LIMITS.jobMessageBytesMax} bytes or the cluster's messageBytesMax`;
   throw new Rejection('MESSAGE_TOO_LARGE', `the input of the job exceeds ${limits}`, 413);
+}
+
+/** Another submitter's job looks like none. It may be that of the same user at a gateway with another certificate, so it is logged. */
+function unlessForeign(error: unknown, { settings }: HttpExchange): undefined {
+  if (!(error instanceof RpcError && isRecord(error.details) && error.details.right === 'administer')) throw error;
+  settings.logger.warn(
+    {},
+    "a request names another user's job, or this gateway lacks the certificate id of the one that has stored it",
+  );
+  return undefined;
 }
 
 /** One-way, so that no URL leads to a job that was submitted elsewhere, even with the id of another method's job. */

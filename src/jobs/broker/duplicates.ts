@@ -6,7 +6,7 @@ import { isNeeded } from './child-index.js';
 import type { Claims } from './claims.js';
 import type { ParentAttempt } from './families.js';
 import { type InputMatch, isSameInput, matchInput } from './input-digest.js';
-import { isSameIdentity, type JobAccess, requesterOf } from './job-access.js';
+import { actsFor, isSameIdentity, type JobAccess, requesterOf } from './job-access.js';
 import type { JobEntry } from './job-queue.js';
 import type { JobTable } from './job-table.js';
 import {
@@ -53,10 +53,11 @@ export class Duplicates {
     const isShared = duplicate.sharing === 'declared' && this.access.isShared(job);
     const submitter = ownAccountOf(duplicate);
     // Workers submit the children of all tenants, so only the roots tell those apart.
-    const isOwn = isSameAccount(job.submitter, submitter) && isSameAccount(job.account, attempt?.account ?? submitter);
-    // Without a parent, a submit that asks for the job by its id gets what `get(id)` would.
-    const isReadable = isById && attempt === undefined && this.access.mayUse(job, requesterOf(peer, headers));
-    if (!isOwn && !isShared && !isReadable) throw foreignId(job);
+    const hasSameRoot = attempt?.parent.children.has(job) || isSameAccount(job.account, attempt?.account ?? submitter);
+    const isOwn = hasSameRoot && isSameAccount(job.submitter, submitter);
+    // An administrator or a root's client may take the job by its id. A worker may not, because it serves every tenant.
+    const mayTake = isById && attempt === undefined && actsFor(requesterOf(peer, headers), job.account);
+    if (!isOwn && !isShared && !mayTake) throw foreignId(job);
     if (isById) return 'use';
 
     const record = this.claims.recordOf(job);

@@ -67,7 +67,7 @@ export function isSameIdentity(a: string, b: string): boolean {
  * A request for a user is limited to that user, even an administrator's. Without a user, a client acts for all its users. A worker
  * does not, because its handler may be serving an anonymous caller.
  */
-function actsFor({ peer, user }: Requester, [identity, ownUser]: Account): boolean {
+export function actsFor({ peer, user }: Requester, [identity, ownUser]: Account): boolean {
   if (user !== undefined && user !== ownUser) return false;
   if (peer.may(ADMINISTER)) return true;
   return isSameIdentity(nameOf(peer), identity) && (user === ownUser || peer.role !== 'worker');

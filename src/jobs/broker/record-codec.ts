@@ -45,13 +45,14 @@ export function encodeRecord(record: JobRecord): Uint8Array {
 /** Appends the formats up to the last one whose fields the record uses. */
 function appendLaterFormats(fields: RecordFields, record: JobRecord): void {
   const { inputDigest, formerParent, trial, batchSizeMax, progress, sharing } = record;
-  const usesFormat6 = sharing !== 'undeclared';
-  const usesFormat5 = usesFormat6 || progress !== undefined;
-  if (usesFormat5 || (inputDigest ?? formerParent ?? trial ?? batchSizeMax) !== undefined) {
+  const reads = sharing === 'never' ? [':identity'] : undefined;
+  const usesFormat5 = sharing === 'declared' || progress !== undefined;
+  if (usesFormat5 || (inputDigest ?? formerParent ?? trial ?? batchSizeMax ?? reads) !== undefined) {
     fields.push(3, inputDigest ?? null, formerParent ?? null, trial ?? null, batchSizeMax ?? null);
   }
-  if (usesFormat5) fields.push(4, null, 5, progress ?? null);
-  if (usesFormat6) fields.push(RECORD_FORMAT, sharing === 'declared');
+  if (usesFormat5 || reads !== undefined) fields.push(4, reads ?? null);
+  if (usesFormat5) fields.push(5, progress ?? null);
+  if (sharing === 'declared') fields.push(RECORD_FORMAT, true);
 }
 
 /** @throws FlotillaError `FORMAT_UNSUPPORTED` */
@@ -123,12 +124,12 @@ export function decodeRecord(bytes: Uint8Array): JobRecord {
 }
 
 /**
- * @param dependsOn in formats 2 to 5, the permissions that the handler has checked, or what it has read about its caller. Such a
- *   job's outcome depends on that caller, whatever its method declares later.
+ * @param dependsOn the permissions that a handler has checked, or what it has read about its caller, as the writers of formats 2
+ *   to 5 recorded them. Such a job's outcome depends on that caller, whatever its method declares later.
  */
-function decodeSharing(isShared: boolean | undefined, dependsOn: readonly string[] | null | undefined): Sharing {
+function decodeSharing(isShared: true | undefined, dependsOn: readonly string[] | null | undefined): Sharing {
   if (isShared === true) return 'declared';
-  return isShared === false || Array.isArray(dependsOn) ? 'never' : 'undeclared';
+  return Array.isArray(dependsOn) ? 'never' : 'undeclared';
 }
 
 function encodeClaim({ token, link, worker, isIdempotent }: StoredClaim): ClaimFields {
@@ -192,7 +193,7 @@ type RecordFields = [
   progress?: Uint8Array | null,
   // Format 5 ends here.
   format6?: number,
-  isShared?: boolean,
+  isShared?: true,
 ];
 
 type ClaimFields = readonly [token: string, link: string, worker: string, isIdempotent: boolean];

@@ -14,6 +14,12 @@ export type CheckedRequest = {
 
 /** @throws RpcError `INPUT_INVALID` that names the field */
 export function checkRequest(operation: JobOperation, input: unknown): CheckedRequest {
+  // An earlier copy's `jobs()` has made this submit through a current client. It cannot see a job, and so has omitted the parent.
+  if (isRecord(input) && 'withStamps' in input && 'sending' in input)
+    throw RpcError.of(
+      'INPUT_INVALID',
+      'all copies of flotilla-rpc in a process must be 0.9.0 or newer: upgrade the older one',
+    );
   const { success, output, issues } = v.safeParse(SCHEMAS[operation], input, { abortEarly: true });
   if (success) return { operation, input: output } as CheckedRequest;
   const [{ path, message }] = issues;

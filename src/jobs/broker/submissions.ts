@@ -120,7 +120,8 @@ export class Submissions {
     headers: Headers,
     attempt: ParentAttempt | undefined,
   ): Origin {
-    const { [CHAIN_HEADER]: _chain, ...kept } = headers;
+    // A handler may forward these, the second on a worker of 0.8.0. They describe its own attempt, and differ in the next.
+    const { [CHAIN_HEADER]: _chain, 'flotilla-job': _job, ...kept } = headers;
     return {
       submitter: toSubmitter(peer),
       headers: Object.keys(kept).length === 0 ? undefined : kept,

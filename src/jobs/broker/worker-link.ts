@@ -4,7 +4,7 @@ import { WorkerIsolation } from './isolation.js';
 import type { JobEntry } from './job-queue.js';
 import { LentSlots } from './lent-slots.js';
 import { PollTiming } from './poll-timing.js';
-import { depthOf, type JobRecord } from './record.js';
+import { depthOf, type JobRecord, stampOf } from './record.js';
 import type { RunningJob, Verdict } from './suspects.js';
 
 /** One attempt of a job on one worker. It holds a slot of the worker and of its key, even after a cancellation. */
@@ -155,8 +155,9 @@ export class WorkerLink {
 
 function orderOf({ token, entry, record }: Claim, input: Uint8Array): AttemptOrder {
   const { method, id } = entry;
+  const stamp = stampOf(entry);
   const { submitter, headers, policy, failures, restart, parent, isUnbatched, batchSizeMax } = record;
-  let order: AttemptOrder = { token, method, id, attempt: failures + 1, input, submitter, headers, policy };
+  let order: AttemptOrder = { token, method, id, stamp, attempt: failures + 1, input, submitter, headers, policy };
   if (restart?.by !== undefined) order = { ...order, restartedBy: restart.by };
   if (record.progress !== undefined) order = { ...order, progress: record.progress };
   if (parent !== undefined) order = { ...order, isChild: true };

@@ -249,6 +249,8 @@ export interface TakeReply {
 }
 
 export interface AttemptOrder extends JobRef {
+  /** A worker of 0.8.0 derives the ids of unnamed children from it. Without it, a retried parent would run them twice. */
+  readonly stamp: string;
   /** Identifies the claim. */
   readonly token: string;
   readonly attempt: number;

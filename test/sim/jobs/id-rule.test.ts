@@ -1,5 +1,7 @@
 import { expect } from 'chai';
+import { directorsOf } from '../../../src/jobs/directors.js';
 import { type JobCaller, jobs, type SubmitOptions } from '../../../src/jobs/index.js';
+import { toBytes } from '../../../src/jobs/protocol/messages.js';
 import { rejects } from '../../support/rejects.js';
 import { jobCluster, shared, Work } from './job-cluster.js';
 
@@ -126,6 +128,15 @@ describe('the handle from a submit', () => {
       expect(await run(work.safe.get('x').result())).to.be.a('string');
     });
   }
+});
+
+describe('a submit by an earlier copy of the package, which cannot see a parent job', () => {
+  it('is rejected with the remedy', async () => {
+    const { client, work, run } = await jobCluster();
+    const request = { method: 'work.once', jobs: [{ id: 'x', input: toBytes({}, 'input') }], withStamps: true };
+    await rejects(run(directorsOf(client).submit(request)), /must be 0.9.0 or newer/);
+    expect(await run(work.once.list())).to.deep.equal([]);
+  });
 });
 
 describe("matchBy: 'id'", () => {

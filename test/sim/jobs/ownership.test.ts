@@ -158,6 +158,13 @@ describe("a user's job", () => {
     });
   }
 
+  it("is not taken by its id in another client's direct call, if it is a child", async () => {
+    const { cluster, ann, run, resultOf } = await branch();
+    expect(await resultOf(ann.export({ matchBy: 'id' }))).to.equal('rates');
+    const call = cluster.client('bob').service(Bank).export({ matchBy: 'id' }, { waitForReady: true });
+    expect(await run(call.catch(({ reason }) => reason))).to.equal('JOB_ID_CONFLICT');
+  });
+
   it('gives its result to a parent that has named the user itself', async () => {
     const { ann, resultOf } = await branch();
     expect(await resultOf(ann.export(as('eve'), as('ann')))).to.equal('rates');
