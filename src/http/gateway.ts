@@ -1,7 +1,14 @@
 import { AsyncResource } from 'node:async_hooks';
 import { isPublicReason, originOfThrown, RpcError, withOrigin } from '../base/index.js';
 import type { ClusterClient } from '../client/index.js';
-import { type CallContext, type Messages, type MethodRef, RESUME_HEADER, USER_HEADER } from '../rpc/index.js';
+import {
+  type CallContext,
+  type Messages,
+  type MethodRef,
+  RESUME_HEADER,
+  USER_HEADER,
+  withoutInputConsumed,
+} from '../rpc/index.js';
 import { ENVELOPES_TYPE } from './browser/envelope.js';
 import { stringifyMessage } from './browser/json-form.js';
 import { byteStreamSize } from './byte-stream.js';
@@ -96,7 +103,10 @@ async function respond(
   }));
   const { input } = call;
   const reply = isUpload
-    ? await client.clientStream(call.method, input as Messages, exchange.callOptions(headers)).catch(rejectLargeUpload)
+    ? await client
+        .clientStream(call.method, input as Messages, exchange.callOptions(headers))
+        // Only the HTTP client knows whether it can send its body again.
+        .catch((error) => rejectLargeUpload(withoutInputConsumed(error)))
     : await client.unary(method, input, exchange.callOptions(headers));
   exchange.release();
   if (format === 'connect') return endedResponse(exchange, [reply]);

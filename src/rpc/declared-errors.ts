@@ -43,7 +43,8 @@ export function withErrors<D extends AnyMethod, Schemas extends ErrorSchemas>(
  * @throws FlotillaError `SERVICE_INVALID` if the method declares no errors, or the schema is asynchronous
  */
 export function isDeclaredError<D extends MethodErrors>(method: D, error: unknown): error is ErrorOf<D> {
-  const { code, reason, details, isInternal } = Object(error) as Record<string, unknown>;
+  const { code, reason, details, isInternal, cause } = Object(error) as Record<string, unknown>;
+  if (reason === 'INPUT_CONSUMED') return isDeclaredError(method, cause);
   const schema = schemaOfError(method, code);
   if (schema === undefined || reason !== 'APPLICATION' || details === undefined) return false;
   // Flotilla's own errors get that reason too when a handler passes them on.
@@ -65,7 +66,7 @@ export interface MethodErrors<Schemas extends ErrorSchemas = ErrorSchemas> {
 export type ErrorOf<D extends MethodErrors> = {
   [Code in keyof D['declaredErrors']]-?: {
     readonly code: Code;
-    readonly reason: 'APPLICATION';
+    readonly reason: 'APPLICATION' | 'INPUT_CONSUMED';
     readonly message: string;
     readonly details: DetailsOf<D['declaredErrors'][Code]>;
   };

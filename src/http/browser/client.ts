@@ -1,6 +1,7 @@
 import type { RpcCode, RpcReason } from '../../base/index.js';
 import { interruptible } from '../../base/interruptible.js';
 import { linkSignals } from '../../base/linked-signals.js';
+import { typeOf } from '../../base/realms.js';
 import type { AnyMethod, Methods, RequestAndMessages, Service, ServiceClient } from '../../rpc/index.js';
 import { chunksOf, END_STREAM, ENVELOPES_TYPE, encodeEnvelope, KEEP_ALIVE, readEnvelopes } from './envelope.js';
 import { type ErrorJson, errorFromJson, GatewayError, isTransient } from './gateway-error.js';
@@ -63,12 +64,25 @@ function serviceClient<M extends Methods>(
     };
     const single = async (input: unknown, options?: BrowserCallOptions): Promise<unknown> => {
       let reply: unknown;
-      for await (const message of start(input, options)) reply = message;
+      try {
+        for await (const message of start(input, options)) reply = message;
+      } catch (error) {
+        throw kind === 'clientStream' ? uploadError(error, method, input) : error;
+      }
       return reply;
     };
     return [name, kind === 'unary' || kind === 'clientStream' ? single : start];
   });
   return Object.fromEntries(methods);
+}
+
+/** An upload consumes any input but an array or a `Set`, so a retry would send only its rest. */
+function uploadError(cause: unknown, { streamRequest }: AnyMethod, input: unknown): unknown {
+  if (!(cause instanceof GatewayError) || !cause.retryable) return cause;
+  const messages = streamRequest ? (input as RequestAndMessages).messages : input;
+  if (Array.isArray(messages) || typeOf(messages) === 'Set') return cause;
+  const message = `${cause.message}; the call has consumed its input: open it again for a retry`;
+  return new GatewayError(cause.code, message, { ...cause, reason: 'INPUT_CONSUMED', retryable: false }, { cause });
 }
 
 /** `fetch` would join the values of two names that differ in case. A JavaScript program may pass a `Headers` object. */

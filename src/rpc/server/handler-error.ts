@@ -15,6 +15,7 @@ import {
   setOrigin,
   withOrigin,
 } from '../../base/index.js';
+import { withoutInputConsumed } from '../messages/consumed-input.js';
 import { isShed } from '../overload/errors.js';
 import { INTERNAL_PREFIX } from '../service.js';
 import { declares, withDeclaredDetails } from './declared-error.js';
@@ -29,7 +30,9 @@ import type { FailedCall, FailureLog } from './failure-log.js';
  * {@link asRejection}), or if the application has stated that in an error of its own. The default of a reason, as in the error of
  * `demand`, and the error of an operation say nothing about what the handler did before.
  */
-export function handlerError(thrown: unknown, call: FailedCall, log: FailureLog): RpcError {
+export function handlerError(given: unknown, call: FailedCall, log: FailureLog): RpcError {
+  // The input of a nested call is the handler's, and a retry of the handler opens it again.
+  const thrown = withoutInputConsumed(given);
   if (!(thrown instanceof RpcError)) return handlerFailed(thrown, call, log, publicDetails.get(thrown as object));
   const definition = call.served?.definition;
   if (isRejection(thrown)) {

@@ -1,10 +1,13 @@
 import { expect } from 'chai';
+import { createClient } from '../../../src/http/browser/index.js';
+import { createGateway } from '../../../src/http/index.js';
 import {
   type ClientInterceptor,
   Cluster,
   type ClusterClient,
   inProcesses,
   inThreads,
+  isDeclaredError,
   type RpcError,
   silentLogger,
 } from '../../../src/index.js';
@@ -37,6 +40,28 @@ describe('a call that has consumed its input', () => {
     const error = await errorOf(client.service(Rows).count(convert(['busy'])));
     expect(error.details).to.deep.equal({ row: 'busy' });
     expect(error.message).to.match(/^busy; .*reopenable/);
+  });
+
+  it('has an error that is still recognised as declared', async () => {
+    const error = await errorOf(client.service(Rows).count(convert(['busy'])));
+    expect([error.reason, isDeclaredError(Rows.methods.count, error)]).to.deep.equal(['INPUT_CONSUMED', true]);
+  });
+
+  it('is retryable through a gateway only if the browser can send its input again', async () => {
+    const serve = createGateway(client, { services: [Rows], logger: silentLogger });
+    const browser = createClient({ url: 'http://localhost', fetch: (url, init) => serve(new Request(url, init)) });
+    const { count } = browser.service(Rows);
+    const original = { code: 'UNAVAILABLE', reason: 'APPLICATION', retryable: true, message: 'busy' };
+    expect(await count(['busy']).catch((error) => error)).to.include(original);
+    const consumed = await count(convert(['busy'])).catch((error) => error);
+    expect(consumed).to.include({
+      code: 'UNAVAILABLE',
+      reason: 'INPUT_CONSUMED',
+      retryable: false,
+      maybeExecuted: true,
+    });
+    expect(consumed.cause).to.include(original);
+    expect(isDeclaredError(Rows.methods.count, consumed)).to.equal(true);
   });
 
   it('keeps an error that is not retryable as it is', async () => {
@@ -116,6 +141,11 @@ for (const [place, implementation] of Object.entries({
     it('is not retryable', async () => {
       const outcomes = await (await cluster.client()).service(Relay).outcomes(null);
       expect(outcomes).to.deep.equal(expectedOutcomes('NO_WORKER', false));
+    });
+
+    it('leaves the call of its handler retryable', async () => {
+      const error = await errorOf((await cluster.client()).service(Relay).passOn(null));
+      expect(error).to.include({ code: 'UNAVAILABLE', retryable: true, maybeExecuted: true });
     });
   });
 }
