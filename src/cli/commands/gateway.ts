@@ -77,11 +77,15 @@ async function runGateway(names: readonly string[], flags: GatewayFlags): Promis
       createGateway(client, { logger, drainSignal, ...given, services, hosts, origins, jobs }),
     );
     const passes = (probe?: string): boolean => !drainSignal.aborted && (probe === '/livez' || !isRejected(client));
+    const healthListener = toNodeListener(async ({ url }) => {
+      const status = passes(new URL(url).pathname) ? 200 : 503;
+      return new Response(null, { status, headers: { connection: 'close' } });
+    });
     const server = createServer(SERVER_OPTIONS, (request, response) => {
       // A load balancer must not send further requests on the connections that are still open.
       response.once('close', () => drainSignal.aborted && request.socket.end());
-      if (!HEALTH_CHECK.test(`${request.method} ${request.url}`)) listener(request, response);
-      else response.writeHead(passes(request.url) ? 200 : 503, { connection: 'close' }).end();
+      if (HEALTH_CHECK.test(`${request.method} ${request.url}`)) healthListener(request, response);
+      else listener(request, response);
     });
     closeUnusedConnections(server, drainSignal);
     const address = await listenOn(server, parseAddress(flags.listen), `--listen ${flags.listen}`);
