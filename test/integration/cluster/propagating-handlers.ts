@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { defineActor, implementActor } from '../../../src/actors/index.js';
 import {
   bidiStream,
@@ -58,7 +59,7 @@ export const front = implement(Front, {
       bidiStream: await first(calls.chat([1], { headers })),
       actor: await Relay.at(client, 'shared').ask(undefined, { headers }),
       job: await (await stored.secondAttempt(undefined, { headers, backoffMs: 1 })).result(),
-      child: await (await stored.one(undefined, { headers, parent: context })).result(),
+      child: await (await stored.one(undefined, { id: randomUUID(), headers, parent: context })).result(),
     };
   },
 });

@@ -3,7 +3,7 @@ import { type CallContext, defineService, implement, unary } from '../../../src/
 import { childrenOf, jobs } from '../../../src/jobs/index.js';
 import { rejects } from '../../support/rejects.js';
 import { Books, bookCluster } from './book-cluster.js';
-import { jobCluster } from './job-cluster.js';
+import { jobCluster, outcomesOf } from './job-cluster.js';
 
 describe('a child whose id exists', () => {
   it('is replaced at each level after its root was removed, but only if its input differs', async () => {
@@ -176,7 +176,7 @@ describe('a child whose id exists', () => {
     await advance(2_000);
     await run(books.render.get('a/0').remove());
     await run(books.render({ text: 'planted' }, { id: 'a/0' }));
-    await rejects(run(job.result()), /has no job "a\/0"/);
+    expect(await run(outcomesOf([job]))).to.deep.equal(['JOB_UNKNOWN']);
   });
 
   it('is cancelled with the last of the parents that share it', async () => {

@@ -95,7 +95,8 @@ describe('a job with children', () => {
     const job = await run(
       work.safe({ children: [{ failures: 1 }], childMethod: 'work.once' }, { id: 'a', attempts: 2 }),
     );
-    await rejects(run(job.result()), /work.once failed/);
+    await run(outcomesOf([job]));
+    expect((await run(job.status()))?.error?.child).to.deep.equal({ method: 'work.once', id: 'a/0' });
     await run(job.retry().then(() => outcomesOf([job])));
     expect(ids()).to.equal('a a/0 a a a/0 a');
   });

@@ -21,7 +21,7 @@ describe("access: a node's view of the rules", () => {
     const denied = () => ['a', 'b', 'c'].filter((fingerprint) => control.isDenied(fingerprint));
     control.replace({ rules: [], denied: ['a'] });
     control.denyAt([{ denyCertificates: (fingerprints) => void lists.push(fingerprints.join('')) }]);
-    expect([['b'], ['c'], ['a', 'c']].map((reported) => control.denyAlso(reported))).to.eql([true, false]);
+    expect([['b'], ['c'], ['a', 'c']].map((reported) => control.denyAlso(reported))).to.eql([true, true, false]);
     expect(denied()).to.eql(['a', 'b', 'c']);
     control.replace({ rules: [], denied: ['b'] });
     expect(denied()).to.eql(['b']);

@@ -33,6 +33,7 @@ describe('the storage page', () => {
       ['actor state', constant('src/actors/store.ts', 'WITH_NUMBER_KEYS')],
       ['partition count', String(COUNT_FORMAT)],
       ['owner keys', String(OWNERS_FORMAT)],
+      ['lease owner', '1'],
       ['jobs', String(JOBS_FORMAT)],
       ['job record', '1'],
       ['job record', '2'],

@@ -90,6 +90,7 @@ const TESTS: Readonly<Record<string, readonly Citation[]>> = {
     ['test/sim/jobs/journal.test.ts', 'stores every job of a submit'],
   ],
   'The store is linearizable': [
+    ['test/unit/metadata/client/write-order.test.ts', 'the writes of one client'],
     ['test/unit/metadata/client/lost-keys.test.ts', 'the holder of an exclusive key'],
     ['test/sim/whole/whole.slow.ts', 'keeps its guarantees'],
     ['test/unit/raft/core/scenarios.test.ts', 'is not confirmed by heartbeats from before the read'],
@@ -160,7 +161,8 @@ const TESTS: Readonly<Record<string, readonly Citation[]>> = {
   ],
   'Equal ids do not mix up tenants': [
     ['test/integration/tenants/two-tenants.slow.ts', 'two tenants with the same ids'],
-    ['test/sim/jobs/ownership.test.ts', "a client's job", "a user's job"],
+    ['test/sim/jobs/ownership.test.ts', "a client's job"],
+    ['test/sim/jobs/ownership.test.ts', "a user's job"],
     ['test/sim/actors/own-keys.test.ts', 'cannot be named by a client with the default rule'],
     ['test/unit/rpc/server/withheld-text.test.ts', 'is logged once instead of sent'],
   ],
