@@ -17,7 +17,7 @@ const SCRAPE_INTERVAL_MS = 250;
  */
 export async function servedNames(root, paths, isComplete) {
   const api = {};
-  for (const path of ['index.js', 'entries/certs.js', 'jobs/index.js', 'schedule/index.js']) {
+  for (const path of ['index.js', 'entries/certs.js', 'jobs/index.js', 'partitions/index.js', 'schedule/index.js']) {
     Object.assign(api, await import(pathToFileURL(resolve(root, 'dist/src', path))));
   }
   const folder = mkdtempSync(join(tmpdir(), 'flotilla-surface-'));
@@ -73,11 +73,13 @@ async function startCluster(api, folder, nodes) {
     follow: api.serverStream(),
   });
   const handlers = { resize: (input) => input, embed: (inputs) => [...inputs], follow: async function* () {} };
+  const Index = api.definePartitioned('index', { query: api.unary() }, { count: 1 });
+  const index = api.implementPartitioned(Index, { open: () => ({}), handlers: { query: () => 1 } });
   const worker = await start('worker', api.Worker.start, {
     listen: ANY_PORT,
     http: ANY_PORT,
     join: address,
-    services: [api.implement(Shop, handlers), api.schedule('report', { every: '1s' }, () => undefined)],
+    services: [api.implement(Shop, handlers), index, api.schedule('report', { every: '1s' }, () => undefined)],
   });
 
   await client.service(Shop).resize(1, { waitForReady: true });

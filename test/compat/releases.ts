@@ -16,6 +16,7 @@ export const RELEASES: Readonly<Record<string, string>> = {
   '0.5.0': '2f98bca8',
   '0.6.0': '613d12f6',
   '0.7.0': 'a4b08e81',
+  '0.8.0': '4fb29b6f',
 };
 
 /** The release whose nodes work together with those of this version. */

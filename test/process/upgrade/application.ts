@@ -56,6 +56,11 @@ export const Parts = defineService('parts', {
 /** Only workers of this version serve it, so its jobs wait for the upgrade. */
 export const Added = defineService('added', { part: unary<Part, string>() });
 
+/** Only this version knows the option, and only its workers serve the method. */
+export const Shared = defineService('shared', {
+  shout: unary<string, string>(release === THIS_VERSION ? { shared: true } : {}),
+});
+
 /** An actor whose `add` appends an item, and returns all items. */
 export async function defineList() {
   const { defineActor } = await importActors();

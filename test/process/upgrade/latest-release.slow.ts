@@ -14,7 +14,7 @@ describe(`a rolling upgrade from ${LATEST_RELEASE}`, function () {
     upgrade = await RollingUpgrade.prepare(this, 'quic');
     await upgrade.start();
     await upgrade.replaceDirectors(THIS_VERSION);
-    await upgrade.replaceWorkers(THIS_VERSION);
+    await upgrade.withLateLoads(() => upgrade!.replaceWorkers(THIS_VERSION));
     await upgrade.expectNodesOf(THIS_VERSION);
     await upgrade.finish();
   });

@@ -1,5 +1,5 @@
 /**
- * Keeps every kind of load on a cluster until its input ends: `load-program.js DIRECTORS`. It prints a line with the name of a load
+ * Keeps some kinds of load on a cluster until its input ends: `load-program.js DIRECTORS LOAD...`. It prints a line with the name of a load
  * after each of its rounds, and exits with an error as soon as anything fails or has a wrong result.
  */
 import { deepStrictEqual, ok, strictEqual } from 'node:assert';
@@ -22,7 +22,9 @@ const PAUSE_MS = 250;
 const CHUNKS = 48;
 const ACTORS = 4;
 
-const [directors = ''] = process.argv.slice(2);
+const [directors = '', ...loads] = process.argv.slice(2);
+/** Keeps the keys, jobs and actors of concurrent programs apart. */
+const program = `${release}/${process.pid}`;
 const options = clientOptions('.', 'client', directors.split(','));
 const client = await api.ClusterClient.connect({ ...options, rpc: PATIENT, transport: SMALL_WINDOWS });
 const { metadata } = client;
@@ -31,8 +33,8 @@ const List = await defineList();
 const { jobs } = await importJobs();
 
 const lease = await metadata.lease(60_000, PATIENT);
-const { revision } = await metadata.put(`${release}/leased`, 'held', { ...PATIENT, lease });
-const prefix = `${release}/written/`;
+const { revision } = await metadata.put(`${program}/leased`, 'held', { ...PATIENT, lease });
+const prefix = `${program}/written/`;
 const events = metadata.watch({ prefix }, { fromRevision: revision + 1 })[Symbol.asyncIterator]();
 const written: string[] = [];
 
@@ -40,7 +42,7 @@ const LOADS: Readonly<Record<string, (round: number) => Promise<void>>> = {
   async unary(round) {
     const input = { round, map: new Map([[round, new Date(round)]]), large: 2n ** 60n, bytes: chunk(round) };
     deepStrictEqual(await calls.echo(input), input);
-    strictEqual(await calls.once(`${release}/call/${round}`), `${release}/call/${round}`);
+    strictEqual(await calls.once(`${program}/call/${round}`), `${program}/call/${round}`);
   },
   async queue(round) {
     const names = range(4).map((at) => `${round}/${at}`);
@@ -63,21 +65,22 @@ const LOADS: Readonly<Record<string, (round: number) => Promise<void>>> = {
     strictEqual((await metadata.get(key, PATIENT))?.text(), key);
   },
   async jobs(round) {
-    const id = `${release}/job/${round}`;
+    const id = `${program}/job/${round}`;
     const child = (text: string): Part => ({ method: 'parts.once', id: `${id}/${text}`, text });
     const root: Part = { method: 'parts.safe', id, text: 'root', children: [child('first'), child('second')] };
     const job = await jobs(client).method(root.method)(root, { id, attempts: 1 });
     strictEqual(await job.result(), 'root first second');
   },
   async actors(round) {
-    const states = await Promise.all(range(ACTORS).map((key) => List.at(client, `${release}/${key}`).add(round)));
+    const states = await Promise.all(range(ACTORS).map((key) => List.at(client, `${program}/${key}`).add(round)));
     for (const state of states) deepStrictEqual(state, range(round + 1));
   },
 };
 
 process.stdin.resume();
 await Promise.all(
-  Object.entries(LOADS).map(async ([name, load]) => {
+  loads.map(async (name) => {
+    const load = LOADS[name]!;
     for (let round = 0; !process.stdin.readableEnded; round += 1) {
       await load(round).catch((cause) => Promise.reject(new Error(`round ${round} of ${name} failed`, { cause })));
       process.stdout.write(`${name}\n`);
@@ -91,7 +94,7 @@ deepStrictEqual(
   written,
 );
 ok(lease.isHeld, 'the lease is held');
-strictEqual((await metadata.get(`${release}/leased`))?.lease, lease.id);
+strictEqual((await metadata.get(`${program}/leased`))?.lease, lease.id);
 await events.return?.();
 await client.close();
 

@@ -10,11 +10,14 @@ import { DIRECTORS, Site } from './site.js';
 const WORKERS = ['w1', 'w2'];
 /** The loads of `load-program.ts`. */
 const LOADS = ['unary', 'queue', 'streams', 'keys', 'jobs', 'actors'];
+/** The loads for which a client of this version needs directors of this version. */
+const LATE_LOADS = ['jobs'];
 
-/** A cluster of the latest release, under the load of a client of that release and one of this version. */
+/** A cluster of the latest release, under the load of clients of that release and of this version. */
 export class RollingUpgrade {
   readonly site: Site;
-  private readonly programs: Started[] = [];
+  /** The running programs, and their loads. */
+  private readonly programs = new Map<Started, readonly string[]>();
 
   private constructor(site: Site) {
     this.site = site;
@@ -31,10 +34,18 @@ export class RollingUpgrade {
     await site.start(DIRECTORS, LATEST_RELEASE);
     await site.permitWorkers(LATEST_RELEASE);
     await this.startWorkers(WORKERS, LATEST_RELEASE);
-    for (const release of [LATEST_RELEASE, THIS_VERSION]) {
-      this.programs.push(site.startProgram('load-program.js', release));
-    }
+    const earlyLoads = LOADS.filter((load) => !LATE_LOADS.includes(load));
+    this.startLoads(LATEST_RELEASE, LOADS);
+    this.startLoads(THIS_VERSION, earlyLoads);
     await this.moreRounds();
+  }
+
+  /** Runs the remaining loads of this version during `steps`. All directors must have been upgraded. */
+  async withLateLoads(steps: () => Promise<void>): Promise<void> {
+    const program = this.startLoads(THIS_VERSION, LATE_LOADS);
+    await this.moreRounds();
+    await steps();
+    await this.endLoads(program);
   }
 
   /** Replaces the directors one at a time. With `eachLeads`, all of them lead the mixed cluster after the first replacement. */
@@ -66,15 +77,24 @@ export class RollingUpgrade {
 
   /** Ends the load, and checks that no call, job or occurrence of the schedule has failed or has run twice. */
   async finish(): Promise<void> {
-    for (const program of this.programs) {
-      program.child.stdin.end();
-      const { code, stderr } = await program.ended;
-      expect(code, stderr).to.equal(0);
-    }
+    for (const program of this.programs.keys()) await this.endLoads(program);
     for (const runs of [this.site.printed('run '), await this.site.ticksUntilNow()]) {
       expect(runs).to.not.have.lengthOf(0);
       expect(runs).to.deep.equal([...new Set<unknown>(runs)]);
     }
+  }
+
+  private startLoads(release: string, loads: readonly string[]): Started {
+    const program = this.site.startProgram('load-program.js', release, ...loads);
+    this.programs.set(program, loads);
+    return program;
+  }
+
+  private async endLoads(program: Started): Promise<void> {
+    this.programs.delete(program);
+    program.child.stdin.end();
+    const { code, stderr } = await program.ended;
+    expect(code, stderr).to.equal(0);
   }
 
   private async transferTo(id: string): Promise<void> {
@@ -86,13 +106,14 @@ export class RollingUpgrade {
     return this.site.start(ids, release, '--drain-timeout', '50000');
   }
 
-  /** Waits until each load of both clients has done a whole round that began after this call. */
+  /** Waits until each load of each client has done a whole round that began after this call. */
   private async moreRounds(): Promise<void> {
-    const goals = this.programs.flatMap((program) =>
-      LOADS.map((load) => ({ program, load, goal: roundsOf(program, load) + 2 })),
+    const goals = [...this.programs].flatMap(([program, loads]) =>
+      loads.map((load) => ({ program, load, goal: roundsOf(program, load) + 2 })),
     );
     await until(() => {
-      for (const { child, stderr } of this.programs) expect(child.exitCode ?? child.signalCode, stderr).to.equal(null);
+      for (const { child, stderr } of this.programs.keys())
+        expect(child.exitCode ?? child.signalCode, stderr).to.equal(null);
       return goals.every(({ program, load, goal }) => roundsOf(program, load) >= goal);
     });
   }

@@ -17,6 +17,7 @@ import {
   type Part,
   Parts,
   release,
+  Shared,
   TICK_MS,
 } from './application.js';
 import { hasFeature, THIS_VERSION } from './features.js';
@@ -51,6 +52,8 @@ export const calls = api.implement(Calls, {
 
 export const parts = api.implement(Parts, { safe: runPart, once: runPart });
 export const added = release === THIS_VERSION ? api.implement(Added, { part: runPart }) : undefined;
+export const shared =
+  release === THIS_VERSION ? api.implement(Shared, { shout: (text) => text.toUpperCase() }) : undefined;
 export const lists = hasFeature(release, 'actors') ? await implementList() : undefined;
 export const [tick, paused] = hasFeature(release, 'schedules') ? await defineSchedules() : [];
 

@@ -68,11 +68,11 @@ export class Site {
     await Promise.all([...this.nodes.values(), ...this.programs].map((started) => started.signal('SIGKILL')));
   }
 
-  /** Starts a program of this folder with the API of a release. Its argument is the list of directors. */
-  startProgram(file: string, release: string): Started {
+  /** Starts a program of this folder with the API of a release. Its first argument is the list of directors. */
+  startProgram(file: string, release: string, ...args: readonly string[]): Started {
     const { sandbox } = this.directors;
     sandbox.main = fileURLToPath(new URL(file, import.meta.url));
-    const program = sandbox.start([this.addresses.join(',')], this.variables(release));
+    const program = sandbox.start([this.addresses.join(','), ...args], this.variables(release));
     this.programs.push(program);
     return program;
   }
