@@ -16,12 +16,22 @@ const TESTS = [
   'test/integration/http/web-front.slow.ts',
   'test/integration/jobs/webhooks.full.ts',
 ];
+/** The changelog's upgrade steps that the release's examples need. Each replaces a text in a file of the built release. */
+const UPGRADE_STEPS = [
+  // Pausing a method's jobs needs `configure:METHOD` or `administer`.
+  {
+    file: 'dist/examples/demo/demo-cluster.js',
+    from: "role: 'client', id: 'client'",
+    to: "role: 'client', id: 'operator'",
+  },
+];
 const NOT_COPIED = /^(src|lib|node_modules|source\.tar|dist\/src\/cli\/main\.js)$/;
 
 const selection = process.argv.length > 2 ? process.argv.slice(2) : ['--tier', 'test,slow,full', ...TESTS];
 const stage = mkdtempSync(join(tmpdir(), 'flotilla-examples-'));
 try {
   stageRelease();
+  applyUpgradeSteps();
   console.log(`Checking the examples of ${LATEST_RELEASE}`);
   const compiler = resolve('node_modules/.bin/tsc');
   const hasPassed =
@@ -59,6 +69,14 @@ function stageRelease(): void {
   const { compilerOptions, exclude } = readJson(join(dir, 'tsconfig.json'));
   const config = { compilerOptions: { ...compilerOptions, paths: {} }, include: ['examples'], exclude };
   writeFileSync(join(stage, 'tsconfig.json'), JSON.stringify(config));
+}
+
+function applyUpgradeSteps(): void {
+  for (const { file, from, to } of UPGRADE_STEPS) {
+    const parts = readFileSync(join(stage, file), 'utf8').split(from);
+    if (parts.length !== 2) throw new Error(`${file} of ${LATEST_RELEASE} must contain "${from}" exactly once`);
+    writeFileSync(join(stage, file), parts.join(to));
+  }
 }
 
 function run(...args: string[]): boolean {
