@@ -23,7 +23,9 @@ async function check() {
     return fail(`${BASELINE} is not that of ${LATEST_RELEASE}: run npm run surface -- --write`);
   const baseline = [...Names.parse(text.slice(HEADER.length))];
   const { version } = JSON.parse(readFileSync('package.json', 'utf8'));
-  const removed = removedNames(readFileSync('CHANGELOG.md', 'utf8'), version);
+  // Until the version is raised, its own section lists what an earlier release had.
+  const section = version === LATEST_RELEASE ? 'Unreleased' : version;
+  const removed = removedNames(readFileSync('CHANGELOG.md', 'utf8'), section);
 
   const declared = await declaredNames('.');
   const unlisted = (served) => {
@@ -37,7 +39,7 @@ async function check() {
   const missing = unlisted(await servedNames('.', paths, hasMetrics));
 
   if (missing.length > 0) {
-    const advice = `Restore them, or list them in the column "Removed" of ${version} in CHANGELOG.md.`;
+    const advice = `Restore them, or list them in the column "Removed" of ${section} in CHANGELOG.md.`;
     return fail(`these names of ${LATEST_RELEASE} are missing. ${advice}\n${new Names(missing)}`);
   }
   console.log(`surface: all ${baseline.length} names of ${LATEST_RELEASE} exist or are listed as removed`);

@@ -1,10 +1,12 @@
 import { expect } from 'chai';
 import { PACKAGE_VERSION } from '../../../src/base/version.js';
+import { LATEST_RELEASE } from '../../compat/releases.js';
 import { readProjectFile } from '../../unit/project/project-root.js';
 import { ProjectCopy } from './project-copy.js';
 
 const SCRIPT = 'scripts/surface/main.mjs';
 const BASELINE = 'test/compat/surface.txt';
+const SECTION = PACKAGE_VERSION === LATEST_RELEASE ? 'Unreleased' : PACKAGE_VERSION;
 
 /** The end of a compiled file's path, a text in it, and its replacement. */
 const RENAMES: readonly (readonly [end: string, from: string, to: string])[] = [
@@ -57,7 +59,8 @@ describe('npm run surface', () => {
     const project = renamedBuild();
     const elsewhere = [
       `## 99.0.0\n\n${TABLE}`,
-      `## ${PACKAGE_VERSION}\n`,
+      `## ${LATEST_RELEASE}\n\n${TABLE}`,
+      `## ${SECTION}\n`,
       TABLE.replace('Removed', 'Added'),
       TABLE.replaceAll('| `', '| `other` | `'),
     ];
@@ -75,7 +78,7 @@ describe('npm run surface', () => {
     const project = renamedBuild();
     const [header] = readProjectFile(BASELINE).split('\n');
     project.write(BASELINE, [header, ...FINDINGS, 'flags of flotilla member demote: --json'].join('\n'));
-    project.write('CHANGELOG.md', `## ${PACKAGE_VERSION}\n\n${TABLE}`);
+    project.write('CHANGELOG.md', `## ${SECTION}\n\n${TABLE}`);
     const { status, output } = project.run(SCRIPT);
     expect(output, output).to.include(`all ${FINDINGS.length + 1} names`);
     expect(status).to.equal(0);
