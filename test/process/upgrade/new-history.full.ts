@@ -76,13 +76,14 @@ describe(`a new history in a cluster with nodes of ${LATEST_RELEASE}`, function 
     const director = await startDirector(main);
     const program = await startUsers(THIS_VERSION);
     await configure(program, 'lost');
-    await nextToken(program, 'before');
+    const formerToken = await nextToken(program, 'before');
 
     await director.signal('SIGKILL');
     await startDirector(main);
 
-    // That director does not name its cluster, so nothing tells the watch that its history has ended.
-    expect(await nextToken(program, 'after')).to.be.above(0);
+    await program.sees(/^ended .*\nconfig .*\n/m);
+    expect(await nextToken(program, 'after')).to.be.above(formerToken);
+    expect(followed(program)).to.deep.equal(['undefined', 'lost', 'KV_COMPACTED', 'undefined']);
     await untilWorkerIsRegistered();
   });
 });
