@@ -24,6 +24,8 @@ const UPGRADE_STEPS = [
     from: "role: 'client', id: 'client'",
     to: "role: 'client', id: 'operator'",
   },
+  // A client follows a job that a handler has submitted.
+  { file: 'book/src/guide/uploads.md', from: 'count: unary({', to: 'count: unary({ shared: true,' },
 ];
 const NOT_COPIED = /^(src|lib|node_modules|source\.tar|dist\/src\/cli\/main\.js)$/;
 
