@@ -100,10 +100,10 @@ let nextPosition = 0;
 export class CommandCall implements SharedPut, QueuedWrite {
   ended = false;
   hasSteppedAside = false;
-  readonly position = nextPosition++;
   readonly startedAtMs: number;
   readonly deadlineMs: number;
   readonly sizeBytes: number;
+  private readonly position = nextPosition++;
   private readonly host: CommandHost;
   private readonly request: CommandRequest;
   private readonly sessions: SessionManager;
@@ -159,6 +159,11 @@ export class CommandCall implements SharedPut, QueuedWrite {
    */
   get signal(): AbortSource | undefined {
     return this.request.timeoutMs > SHORT_TIMEOUT_MS ? this.request.signal : undefined;
+  }
+
+  /** Oldest first, but a retry that holds a slot of the session comes before the writes that may be waiting for that slot. */
+  get rank(): number {
+    return this.session === undefined ? this.position : Number.MIN_SAFE_INTEGER + this.position;
   }
 
   get isReady(): boolean {
@@ -409,8 +414,8 @@ export class CommandCall implements SharedPut, QueuedWrite {
       return;
     }
     this.armDeadline();
-    this.queue.retry(this);
     this.release('failed');
+    this.queue.resume(this);
     this.sessions.ensureSession();
   }
 

@@ -1,10 +1,12 @@
-import { type Clock, RpcError } from '../../../base/index.js';
+import { type Clock, DeadlineHeap, RpcError } from '../../../base/index.js';
 import { shedError } from '../../../rpc/index.js';
 import type { LeaderView } from '../../backend.js';
 import { type Admission, InFlightLimit, type SizedWrite } from './in-flight-limit.js';
-import { type WaitingWrite, WaitingWrites } from './waiting-writes.js';
 
-export interface QueuedWrite extends WaitingWrite, SizedWrite {
+export interface QueuedWrite extends SizedWrite {
+  /** The write with the lowest rank is sent first. It is read when the write enters or returns to the queue. */
+  readonly rank: number;
+  readonly ended: boolean;
   readonly startedAtMs: number;
   readonly deadlineMs: number;
   /** An exempt write is never shed, and ignores the in-flight limit. */
@@ -29,7 +31,7 @@ export type WriteOutcome = 'replied' | 'timedOut' | 'failed';
 export class WriteQueue {
   private readonly clock: Clock;
   private readonly backend: LeaderView;
-  private readonly waiting = new WaitingWrites<QueuedWrite>();
+  private readonly waiting = new DeadlineHeap<QueuedWrite>();
   private readonly limit = new InFlightLimit();
   private inFlightBytes = 0;
   private isAdvancing = false;
@@ -46,13 +48,13 @@ export class WriteQueue {
   }
 
   get isEmpty(): boolean {
-    return this.waiting.peek() === undefined;
+    return this.first() === undefined;
   }
 
   /** Admits a write as soon as possible, perhaps synchronously. */
   enter(write: QueuedWrite, nowMs: number): void {
     if (this.inFlightBytes === 0) this.endOverloadIfCalm(nowMs);
-    this.waiting.push(write);
+    this.waiting.add(write.rank, write);
     this.advance(nowMs);
   }
 
@@ -63,18 +65,18 @@ export class WriteQueue {
     else if (outcome === 'timedOut') this.onTimeout(write, admission);
   }
 
-  /** Returns a write that has left to its position. The cause is also what the later writes wait for. */
-  retry(write: QueuedWrite, cause?: RpcError): void {
+  /** Returns a write that has left to the queue. The cause is also what the later writes wait for. */
+  retry(write: QueuedWrite, cause: RpcError | undefined): void {
     if (cause?.maybeExecuted === false) this.outageError = cause;
     // A leader change explains the silence before it.
     const hasLostLeader = cause?.reason === 'PROPOSAL_UNKNOWN' || cause?.reason === 'NO_LEADER';
     if (hasLostLeader && !this.limit.isCongested) this.endOverload();
-    this.waiting.putBack(write);
+    this.waiting.add(write.rank, write);
   }
 
-  /** Returns a write that has stepped aside to its position. */
+  /** Returns a write that has stepped aside, or has lost its session, to the queue. */
   resume(write: QueuedWrite): void {
-    this.waiting.putBack(write);
+    this.waiting.add(write.rank, write);
     this.advance();
   }
 
@@ -90,7 +92,7 @@ export class WriteQueue {
     if (this.isAdvancing || this.isEmpty) return;
     this.isAdvancing = true;
     const nowMs = knownNowMs ?? this.clock.nowMs();
-    for (let write = this.waiting.peek(); write?.isReady; write = this.waiting.peek()) {
+    for (let write = this.first(); write?.isReady; write = this.first()) {
       if (!write.isExempt && this.inFlightBytes >= this.limit.bytes) {
         this.limitedAtMs = nowMs;
         break;
@@ -103,20 +105,25 @@ export class WriteQueue {
   }
 
   rejectAll(error: RpcError): void {
-    for (let write = this.waiting.peek(); write !== undefined; write = this.waiting.peek()) write.rejected(error);
+    for (let write = this.first(); write !== undefined; write = this.first()) write.rejected(error);
   }
 
   /** Sends the writes that only the in-flight limit holds back, unless the store is overloaded, and rejects the others. */
   close(): void {
-    for (let write = this.waiting.peek(); write?.isReady; write = this.waiting.peek()) {
+    for (let write = this.first(); write?.isReady; write = this.first()) {
       if (write.timeoutMs <= this.missedTimeoutMs) break;
       this.start(write, this.clock.nowMs());
     }
     this.rejectAll(RpcError.of('CLOSED', 'the metadata client was closed'));
   }
 
+  private first(): QueuedWrite | undefined {
+    while (this.waiting.peek()?.value.ended) this.waiting.pop();
+    return this.waiting.peek()?.value;
+  }
+
   private start(write: QueuedWrite, nowMs: number): void {
-    this.waiting.shift();
+    this.waiting.pop();
     if (write.stepAside()) {
       this.limitedAtMs = nowMs;
       return;

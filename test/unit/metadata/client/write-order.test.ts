@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { AccessControl } from '../../../../src/access/index.js';
-import { Prng } from '../../../../src/base/index.js';
+import { LIMITS, Prng } from '../../../../src/base/index.js';
 import type { MetadataBackend } from '../../../../src/metadata/backend.js';
 import type { Metadata } from '../../../../src/metadata/index.js';
 import type { Fate } from '../../../support/fake-raft.js';
@@ -113,6 +113,17 @@ describe('the writes of one client', () => {
       expect(await textOf(`k${1_999 % keys}`)).to.equal('1999');
     });
   }
+
+  it('are retried while an older write, which has waited for its key, waits for their slots in the session', async () => {
+    const first = [metadata.put('doc', LARGE), metadata.delete('doc')];
+    delayRequests(() => 100);
+    const others = Array.from({ length: 2 * LIMITS.kvSessionCommandsMax }, (_, at) => metadata.put(`k${at}`, ''));
+    await run<unknown>(first[0]!);
+    const fates: Fate[] = ['executedUnknown'];
+    cluster.raft.fate = () => fates.pop() ?? 'ok';
+    await cluster.run(Promise.all([...first, ...others]), 2_000);
+    expect([fates, await textOf('doc')]).to.deep.equal([[], undefined]);
+  });
 
   it('keep their order when one between them is cancelled', async () => {
     delayLarge();

@@ -182,7 +182,7 @@ describe('metadata/client: writes to a slow store', () => {
         deadlineMs: startedAtMs + 1_000,
         sizeBytes: 100,
         timeoutMs: 1_000,
-        position: 0,
+        rank: 0,
         isExempt: false,
         isReady: true,
         hasSteppedAside: false,
