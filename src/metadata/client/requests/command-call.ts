@@ -23,7 +23,7 @@ import { errorInNewHistory, type Histories, type History, NEW_HISTORY } from '..
 import type { CommandBatcher, SharedPut } from './command-batcher.js';
 import { ANSWERS, COMMAND_RETRIES, type ReplyTo } from './command-reply.js';
 import type { Admission } from './in-flight-limit.js';
-import type { KeyOrder, Ticket } from './key-order.js';
+import { type KeyOrder, Ticket } from './key-order.js';
 import type { ClientSession, SessionManager } from './session-manager.js';
 import type { QueuedWrite, WriteOutcome, WriteQueue } from './write-queue.js';
 
@@ -209,6 +209,11 @@ export class CommandCall implements SharedPut, QueuedWrite {
       former?.finish(sequence); // The keys of its later, unanswered writes wait for that.
     }
     this.attempt();
+    const { ticket } = this;
+    if (this.ended || !ticket?.isFutile) return;
+    // Otherwise each success among concurrent compare-and-swap loops would wait a commit for each of the others.
+    this.ticket = new Ticket([]);
+    this.host.order.release(ticket);
   }
 
   rejected(error: RpcError): void {
@@ -253,6 +258,7 @@ export class CommandCall implements SharedPut, QueuedWrite {
     }
     const { answer } = reply;
     if (answer.type === ANSWERS[this.request.command.type]) {
+      this.ticket?.onReply(reply.revision);
       this.end('replied');
       this.host.histories.current.see(reply.revision);
       this.onReply(reply);

@@ -14,9 +14,23 @@ export class Ticket {
   batch: object | undefined;
   /** Set while the write waits. Called when it should check {@link earlier} again. */
   onChange: (() => void) | undefined;
+  /** The condition of the last compare-and-swap that was answered, this one or an earlier one. It can never hold again. */
+  spent: Swap | undefined;
+  private readonly swap: Swap | undefined;
 
-  constructor(uses: readonly KeyUse[]) {
+  constructor(uses: readonly KeyUse[], swap?: Swap) {
     this.uses = uses;
+    this.swap = swap;
+  }
+
+  /** Whether the write is a compare-and-swap that is certain to fail, so that later writes need not wait for it. */
+  get isFutile(): boolean {
+    const { swap, spent } = this;
+    return swap !== undefined && swap.key === spent?.key && swap.modRevision === spent.modRevision;
+  }
+
+  onReply(revision: number): void {
+    if (this.swap !== undefined && this.swap.modRevision <= revision) this.spent = this.swap;
   }
 
   get isFirst(): boolean {
@@ -57,7 +71,7 @@ export class KeyOrder {
 
   /** Returns the ticket of a command that is called now. The caller holds it. */
   enter(command: KvCommand): Ticket {
-    const ticket = new Ticket(usesOf(command));
+    const ticket = new Ticket(usesOf(command), swapOf(command));
     for (const use of ticket.uses) {
       if ('key' in use) this.enterKey(ticket, use);
       else this.enterRange(ticket, use);
@@ -105,6 +119,7 @@ export class KeyOrder {
     }
     for (const next of ticket.later ?? []) {
       next.earlier?.delete(ticket);
+      next.spent = ticket.spent;
       if (!next.isFirst) continue;
       if (next.holders === 0) this.ended.push(next);
       else next.onChange?.();
@@ -120,6 +135,16 @@ export class KeyOrder {
 type SingleKeyUse = { readonly key: string; readonly writes: boolean };
 type RangeUse = { readonly range: KeyRange; readonly writes: boolean };
 type KeyUse = SingleKeyUse | RangeUse;
+type Swap = { readonly key: string; readonly modRevision: number };
+
+/** The condition of a transaction that does nothing unless an existing key is unchanged, and then changes that key. */
+function swapOf(command: KvCommand): Swap | undefined {
+  if (command.type !== 'txn' || command.elseOps.length > 0) return undefined;
+  const [only, other] = command.compare;
+  if (only?.target !== 'modRevision' || only.operator !== '=' || only.operand === 0 || other) return undefined;
+  const changesKey = command.thenOps.some((op) => op.type === 'put' && op.key === only.key);
+  return changesKey && only.range === undefined ? { key: only.key, modRevision: only.operand } : undefined;
+}
 
 /** Includes both branches of a transaction. */
 function usesOf(command: KvCommand): KeyUse[] {

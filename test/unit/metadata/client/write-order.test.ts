@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { AccessControl } from '../../../../src/access/index.js';
 import { LIMITS, Prng } from '../../../../src/base/index.js';
 import type { MetadataBackend } from '../../../../src/metadata/backend.js';
-import type { Metadata } from '../../../../src/metadata/index.js';
+import type { Metadata, TxnCondition } from '../../../../src/metadata/index.js';
 import type { Fate } from '../../../support/fake-raft.js';
 import { MetadataCluster, type TestClient } from '../../../support/metadata-cluster.js';
 
@@ -123,6 +123,34 @@ describe('the writes of one client', () => {
     cluster.raft.fate = () => fates.pop() ?? 'ok';
     await cluster.run(Promise.all([...first, ...others]), 2_000);
     expect([fates, await textOf('doc')]).to.deep.equal([[], undefined]);
+  });
+
+  it('take a few round trips for each success if they are 100 concurrent compare-and-swap loops', async () => {
+    const increment = async (): Promise<void> => {
+      const { modRevision, version } = (await metadata.get('warm'))!;
+      const swap = { if: [{ key: 'warm', modRevision }], do: [{ put: 'warm', value: String(version) }] };
+      if (!(await metadata.txn(swap)).succeeded) await increment();
+    };
+    cluster.raft.commitMs = 20;
+    const startMs = cluster.clock.nowMs();
+    await cluster.run(Promise.all(Array.from({ length: 100 }, increment)), 1_000_000);
+    expect(await textOf('warm')).to.equal('100');
+    expect((cluster.clock.nowMs() - startMs) / cluster.raft.commitMs).to.be.below(400);
+  });
+
+  it('let a compare-and-swap succeed before a later put, if earlier transactions have left its key unchanged', async () => {
+    const { revision: modRevision } = await run(metadata.put('doc', ''));
+    const current = { key: 'doc', modRevision };
+    const swap = (value: string, ...conditions: TxnCondition[]) =>
+      metadata.txn({ if: conditions, do: [{ put: 'doc', value }] });
+    delayLarge();
+    const earlier = [
+      swap('stale', { key: 'doc', modRevision: modRevision - 1 }),
+      swap('guarded', current, { key: 'absent', exists: true }),
+      metadata.txn({ if: [current], do: [{ put: 'other', value: '' }] }),
+    ];
+    const [{ succeeded }] = await run(Promise.all([swap(LARGE, current), metadata.put('doc', 'final'), ...earlier]));
+    expect([succeeded, await textOf('doc')]).to.deep.equal([true, 'final']);
   });
 
   it('keep their order when one between them is cancelled', async () => {
