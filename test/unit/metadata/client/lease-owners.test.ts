@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { AccessControl } from '../../../../src/access/index.js';
 import { encodeByteList, NODE_ROLES, nodeId, Prng, type RpcError } from '../../../../src/base/index.js';
-import { type KvCommand, prefixRange } from '../../../../src/metadata/index.js';
+import { type KvCommand, OWNER_KEYS, prefixRange } from '../../../../src/metadata/index.js';
 import type { SessionStamp } from '../../../../src/metadata/protocol/command.js';
 import { encodeRequest } from '../../../../src/metadata/protocol/command-codec.js';
 import {
@@ -9,12 +9,14 @@ import {
   isOwnedLease,
   mayUseLease,
   nextLeaseId,
+  ownerOfLease,
   preferredOwner,
 } from '../../../../src/metadata/protocol/lease-id.js';
 import type { KvAnswer } from '../../../../src/metadata/protocol/reply.js';
 import { decodeReply } from '../../../../src/metadata/protocol/reply-codec.js';
 import { MetadataService } from '../../../../src/metadata/service.js';
 import { methodRef } from '../../../../src/rpc/index.js';
+import { readProjectFile } from '../../../unit/project/project-root.js';
 import { MetadataCluster, type TestClient } from '../../../support/metadata-cluster.js';
 import { put, range } from '../machine/kv-harness.js';
 
@@ -171,6 +173,27 @@ describe('metadata: identities whose names have the same hash', () => {
     await cluster.run(cluster.leader.store.execute(open, { origin: 'user' }));
     await cluster.run(connect(1).metadata.put('k', '', { lease }));
     expect(await reasonOf(connect(0).metadata.put('k', '', { lease }))).to.equal('FORBIDDEN');
+  });
+
+  describe('with the stored records of format 1', () => {
+    const captured: Record<string, string> = JSON.parse(readProjectFile('test/compat/formats/lease-owners-1.json'));
+    const stored = () => {
+      const items = [...cluster.leader.store.machine.items(OWNER_KEYS)];
+      return Object.fromEntries(items.map(({ key, value }) => [key, Buffer.from(value).toString()]));
+    };
+
+    it('keep their numbers, whichever writes first', async () => {
+      for (const [key, value] of Object.entries(captured))
+        await cluster.run(cluster.leader.store.execute(put(key, value)));
+      const owners: (number | undefined)[] = [];
+      for (const at of [0, 1]) owners.push(ownerOfLease((await cluster.run(connect(at).metadata.lease(60_000))).id));
+      expect([owners, stored()]).to.deep.equal([[HASH + 1, HASH], captured]);
+    });
+
+    it('write the same records', async () => {
+      for (const at of [1, 0]) await cluster.run(connect(at).metadata.put('k', ''));
+      expect(stored()).to.deep.equal(captured);
+    });
   });
 
   it('retry a write without a session if the reply for their number is lost', async () => {
