@@ -51,7 +51,7 @@ export {
   type TxnStep,
 } from './protocol/command.js';
 export { encodeRequest } from './protocol/command-codec.js';
-export { ExecutedCommand, isChange, lacksPrevious } from './protocol/executed-command.js';
+export { ExecutedCommand, isChange, omitsResults } from './protocol/executed-command.js';
 export { jsonPut, readJson } from './protocol/json-records.js';
 export { keyOfText } from './protocol/key-text.js';
 export {

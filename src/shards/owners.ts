@@ -34,10 +34,9 @@ export class Owners<Fields = unknown> {
 
   /** Reads the keys once. @throws RpcError as `Metadata.range`; FlotillaError `FORMAT_UNSUPPORTED` */
   async read(metadata: Metadata, signal?: AbortSignal): Promise<this> {
-    for await (const { items, revision } of metadata.pages({ prefix: this.prefix }, { signal })) {
-      for (const entry of items) this.apply(entry.key, entry);
-      this.revision = revision;
-    }
+    const { items, revision } = await metadata.range({ prefix: this.prefix }, { signal });
+    for (const entry of items) this.apply(entry.key, entry);
+    this.revision = revision;
     return this;
   }
 

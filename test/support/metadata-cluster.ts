@@ -7,7 +7,7 @@ import {
   type SocketAddress,
   silentLogger,
 } from '../../src/base/index.js';
-import { Directors } from '../../src/discovery/index.js';
+import { Directors, type LeaderRoute } from '../../src/discovery/index.js';
 import { RemoteBackend } from '../../src/metadata/client/requests/remote-backend.js';
 import {
   COMMAND_LEVEL,
@@ -48,6 +48,7 @@ export interface TestClient {
   readonly backend: RemoteBackend;
   readonly endpoint: MemoryEndpoint;
   readonly channels: ChannelPool;
+  readonly route: LeaderRoute;
 }
 
 /** The part of the registry with which clients search for a director. */
@@ -110,9 +111,15 @@ export class MetadataCluster {
       new RpcChannel({ endpoint, target, identity, clock, random, logger: silentLogger, messageBytesMax });
     const seeds = known.map(({ address }) => address);
     const directors = new Directors({ seeds, open, clock, random, logger: silentLogger });
-    const { channels } = directors;
+    const { channels, route } = directors;
     const backend = new RemoteBackend(directors, clock, silentLogger);
-    return { metadata: new Metadata({ backend, clock, random, logger: silentLogger }), backend, endpoint, channels };
+    return {
+      metadata: new Metadata({ backend, clock, random, logger: silentLogger }),
+      backend,
+      endpoint,
+      channels,
+      route,
+    };
   }
 
   /** Cuts the connection between a client and some directors. Default: all of them. */

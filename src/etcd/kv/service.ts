@@ -1,4 +1,4 @@
-import { ExecutedCommand, lacksPrevious, type MetadataUser } from '../../metadata/index.js';
+import { ExecutedCommand, type MetadataUser, omitsResults } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError } from '../errors.js';
 import { type GrpcMethods, unary } from '../grpc/method.js';
@@ -24,7 +24,7 @@ export function kvMethods(context: EtcdContext): GrpcMethods<MetadataUser> {
       const deletion = deleteOpOf(request);
       checkSize(context, encodedBytes(pb.DeleteRangeRequest, request));
       const { answer, revision } = await context.execute(deletion, call);
-      if (lacksPrevious(deletion, answer)) {
+      if (omitsResults(deletion, answer)) {
         const results = new LargeResults(context, call, new ExecutedCommand(deletion, answer, revision));
         return await results.deletion(deletion, answer.deleted, context.header(revision));
       }

@@ -3,8 +3,8 @@ import {
   type DeleteOp,
   ExecutedCommand,
   isChange,
-  lacksPrevious,
   type MetadataUser,
+  omitsResults,
   onlyReads,
   type PutOp,
   type RangeOp,
@@ -189,13 +189,12 @@ function txnResultOf(
     };
     if (reply.type === 'delete') {
       const op = step as DeleteOp;
-      if (!lacksPrevious(op, reply)) return { response_delete_range: { header, ...deleteResultOf(reply, ids) } };
+      if (!omitsResults(op, reply)) return { response_delete_range: { header, ...deleteResultOf(reply, ids) } };
       return later('response_delete_range', (results) => results.deletion(op, reply.deleted, header));
     }
     const range = asked.request_range as pb.RangeRequestMessage;
     const op = step as RangeOp;
-    const isComplete = !reply.more || (op.limit > 0 && reply.items.length === op.limit);
-    if (isComplete) return { response_range: { header, ...rangeResultOf(range, reply, ids) } };
+    if (!omitsResults(op, reply)) return { response_range: { header, ...rangeResultOf(range, reply, ids) } };
     return later('response_range', (results) => results.range(op, range, header));
   });
   return { succeeded, responses };

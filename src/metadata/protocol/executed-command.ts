@@ -1,7 +1,7 @@
 import { reachedParts } from '../../base/index.js';
 import type { DeleteOp, KvCommand, RangeOp, TxnOp, TxnStep } from './command.js';
 import { contains, type KeyRange, type KeyValue, overlap, singleKey } from './key-value.js';
-import type { DeleteReply, KvAnswer, TxnOpReply, TxnReply } from './reply.js';
+import type { KvAnswer, TxnOpReply, TxnReply } from './reply.js';
 
 /**
  * A user's command that has been executed. It says where the history has the results that did not fit into the reply: in the
@@ -43,14 +43,10 @@ export function isChange(reply: TxnOpReply | TxnReply): boolean {
   return reply.type === 'put' || (reply.type === 'delete' && reply.deleted > 0);
 }
 
-/** Whether a deletion was asked for previous values, of which some did not fit into the reply. */
-export function lacksPrevious(op: DeleteOp, reply: DeleteReply): boolean {
-  return op.returnPrevious && reply.previous.length < reply.deleted;
-}
-
 /** Whether the caller of a command has to read some of its results from the history. */
 export function omitsResults(command: KvCommand, answer: KvAnswer): boolean {
-  if (command.type === 'delete' && answer.type === 'delete') return lacksPrevious(command, answer);
+  if (command.type === 'delete' && answer.type === 'delete')
+    return command.returnPrevious && answer.previous.length < answer.deleted;
   if (command.type === 'range' && answer.type === 'range')
     return answer.more && (command.limit === 0 || answer.items.length < command.limit);
   if (command.type !== 'txn' || answer.type !== 'txn') return false;

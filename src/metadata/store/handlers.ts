@@ -48,7 +48,7 @@ export function implementMetadata(deps: MetadataHandlersDependencies): Implement
       nameLeader(context);
       const answer = new CommandAnswer();
       store.owners.identify(context.peer, writeOptionsOf(context), answer, (options) =>
-        store.submitAllAdmitted(guard.admitAll(requests, context.peer), new CallReader(context), options, answer),
+        store.submitAdmitted(guard.admitAll(requests, context.peer), new CallReader(context), options, answer),
       );
       return answer;
     },

@@ -3,7 +3,7 @@ import type { CommandSettle, WritePriority } from '../../raft/index.js';
 import type { AttemptSettle, MetadataBackend, MetadataWatchRequest } from '../backend.js';
 import type { WatchMessage } from '../protocol/watch-codec.js';
 import { type AskedConsistency, consistencyUnder } from '../read-policy.js';
-import type { MetadataStore } from './metadata-store.js';
+import { type MetadataStore, settleWith } from './metadata-store.js';
 import type { ReplyReader } from './reply-budget.js';
 import type { MetadataUser, RequestGuard } from './request-guard.js';
 import { watchStream } from './watches/watch-set.js';
@@ -44,16 +44,14 @@ export class LocalBackend implements MetadataBackend {
   executeAll(requests: Uint8Array, timeoutMs: number, settle: AttemptSettle, priority: WritePriority): void {
     const { store, guard, user } = this.deps;
     store.owners.identify(user, { timeoutMs, priority, caller: settle }, settle, (options) =>
-      store.submitAllAdmitted(guard.admitAll(requests, user), this.reader, options, settle),
+      store.submitAdmitted(guard.admitAll(requests, user), this.reader, options, settle),
     );
   }
 
   range(request: Uint8Array, asked: AskedConsistency, timeoutMs: number, settle: CommandSettle): void {
-    const consistency = consistencyUnder(this.deps.store.readPolicy, asked);
-    this.deps.store.rangeEncoded(request, { consistency, timeoutMs, reader: this.reader }).then(
-      (reply) => settle.resolve(reply),
-      (error: unknown) => settle.reject(RpcError.from(error)),
-    );
+    const { store } = this.deps;
+    const consistency = consistencyUnder(store.readPolicy, asked);
+    settleWith(store.rangeEncoded(request, { consistency, timeoutMs, reader: this.reader }), settle);
   }
 
   async *watch(request: MetadataWatchRequest, given: AbortSignal): AsyncGenerator<WatchMessage, void, undefined> {

@@ -56,6 +56,8 @@ export interface UserRangeOptions {
 /** A request that may be proposed. */
 export interface AdmittedRequest {
   readonly request: Uint8Array;
+  /** `request` is a list of puts. */
+  readonly isList?: boolean | undefined;
   /**
    * The cost of the reply in bytes (see `ReplySize`); 0 for a small reply, and for a read, which is scheduled
    * separately.
@@ -146,11 +148,11 @@ export class MetadataStore {
   }
 
   /**
-   * Like {@link submitEncoded}, but waits for the user's write window, and for reply budget if the reply is large.
-   * Read-only commands bypass the log.
+   * Like {@link submitEncoded} or {@link submitAllEncoded}, but waits for the user's write window, and for reply budget if
+   * the reply is large. Read-only commands bypass the log.
    */
   submitAdmitted(
-    { request, replyBytes, read: command, check, unsplit }: AdmittedRequest,
+    { request, isList, replyBytes, read: command, check, unsplit }: AdmittedRequest,
     reader: ReplyReader,
     options: WriteOptions,
     given: CommandSettle,
@@ -162,24 +164,21 @@ export class MetadataStore {
         return answerEncoded(this.machine, command);
       };
       const { timeoutMs } = options;
-      this.read(read, request.length, { consistency: 'linearizable', timeoutMs, reader }).then(
-        (reply) => settle.resolve(reply),
-        (error: unknown) => settle.reject(RpcError.from(error)),
-      );
+      settleWith(this.read(read, request.length, { consistency: 'linearizable', timeoutMs, reader }), settle);
       return;
     }
     if (check !== undefined) {
       this.checkLatest(check, reader, options.timeoutMs).then(
-        (timeoutMs) => this.submitAdmitted({ request, replyBytes }, reader, { ...options, timeoutMs }, settle),
+        (timeoutMs) => this.submitAdmitted({ request, isList, replyBytes }, reader, { ...options, timeoutMs }, settle),
         (error: unknown) => settle.reject(RpcError.from(error)),
       );
       return;
     }
     if (replyBytes === 0) {
       // This priority gives renewals a window of their own, and the control lane to the leader.
-      const isRenewal = leaseRequestOf(request)?.command.type === 'keepAlive';
+      const isRenewal = !isList && leaseRequestOf(request)?.command.type === 'keepAlive';
       const writing = isRenewal ? ({ ...options, priority: 'urgent' } as const) : options;
-      this.windows.submit(reader.user, this.proposeOne, request, writing, settle);
+      this.windows.submit(reader.user, isList ? this.proposeList : this.proposeOne, request, writing, settle);
       return;
     }
     const endMs = this.clock.nowMs() + options.timeoutMs;
@@ -201,24 +200,8 @@ export class MetadataStore {
         .then(submit, settle.reject.bind(settle));
   }
 
-  /** Like {@link submitAllEncoded}, but waits for the `check` of the guard and the user's write window. */
-  submitAllAdmitted(
-    { request, check }: Pick<AdmittedRequest, 'request' | 'check'>,
-    reader: ReplyReader,
-    options: WriteOptions,
-    settle: CommandSettle,
-  ): void {
-    if (check === undefined) this.windows.submit(reader.user, this.proposeList, request, options, settle);
-    else {
-      this.checkLatest(check, reader, options.timeoutMs).then(
-        (timeoutMs) => this.submitAllAdmitted({ request }, reader, { ...options, timeoutMs }, settle),
-        (error: unknown) => settle.reject(RpcError.from(error)),
-      );
-    }
-  }
-
   /** Runs a user's `check` on a state that includes all acknowledged writes. Resolves with the remaining timeout. */
-  async checkLatest(check: () => void, { user }: ReplyReader, timeoutMs: number): Promise<number> {
+  private async checkLatest(check: () => void, { user }: ReplyReader, timeoutMs: number): Promise<number> {
     const endMs = this.clock.nowMs() + timeoutMs;
     await this.group.readBarrier('linearizable', { timeoutMs });
     await this.reads.run(user, timeoutMs, check);
@@ -316,10 +299,7 @@ export class MetadataStore {
     }
     const toLog = (timed: Uint8Array) =>
       new Promise<Uint8Array>((resolve, reject) => this.submitToLog(timed, options, { resolve, reject }));
-    this.leases.propose(request, options, toLog).then(
-      (reply) => settle.resolve(reply),
-      (error: unknown) => settle.reject(RpcError.from(error)),
-    );
+    settleWith(this.leases.propose(request, options, toLog), settle);
   }
 
   private submitToLog(request: Uint8Array, options: ProposeOptions | undefined, settle: CommandSettle): void {
@@ -329,10 +309,7 @@ export class MetadataStore {
 
   /** Proposes a request wherever the leader is. */
   forward(request: Uint8Array, options: ProposeOptions | undefined, settle: CommandSettle): void {
-    this.group.propose(withTime(request, 0), options).then(
-      (reply) => settle.resolve(reply),
-      (error: unknown) => settle.reject(RpcError.from(error)),
-    );
+    settleWith(this.group.propose(withTime(request, 0), options), settle);
   }
 
   private onLeadership({ isLeading }: LeadershipView): void {
@@ -350,6 +327,13 @@ export class MetadataStore {
     this.leases.stop();
     this.history.stop();
   }
+}
+
+export function settleWith(reply: Promise<Uint8Array>, settle: CommandSettle): void {
+  reply.then(
+    (bytes) => settle.resolve(bytes),
+    (error: unknown) => settle.reject(RpcError.from(error)),
+  );
 }
 
 /** Settles with the reply to `command`, given that to its split form. */

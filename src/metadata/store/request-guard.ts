@@ -168,10 +168,11 @@ export class RequestGuard {
   }
 
   /** Checks all requests of a list (`encodeByteList`). @throws RpcError `FORBIDDEN`, `KV_FULL` */
-  admitAll(requests: Uint8Array, user: MetadataUser): Pick<AdmittedRequest, 'request' | 'check'> {
+  admitAll(requests: Uint8Array, user: MetadataUser): AdmittedRequest {
+    const admitted = { request: requests, isList: true, replyBytes: 0 };
     const list = asBuffer(requests);
     const count = countPuts(list);
-    if (count === undefined || count > LIMITS.kvSessionCommandsMax) return { request: requests }; // The store rejects it.
+    if (count === undefined || count > LIMITS.kvSessionCommandsMax) return admitted; // The store rejects it.
     const commands: KvCommand[] = [];
     let at = BYTE_LIST_HEAD_BYTES;
     for (let left = count; left > 0; left -= 1) {
@@ -180,7 +181,7 @@ export class RequestGuard {
       if (request !== undefined) commands.push(request.command);
       at = end;
     }
-    return { request: requests, check: leaseKeysCheck(this.deps.machine, commands, user) };
+    return { ...admitted, check: leaseKeysCheck(this.deps.machine, commands, user) };
   }
 
   /** Checks a range that is read without a log entry. @throws RpcError `FORBIDDEN` */

@@ -37,11 +37,6 @@ export class RemoteBackend implements MetadataBackend {
     return this.route.director.isUsable;
   }
 
-  /** `HOST:PORT` of the director that the client considers the leader. */
-  get leader(): string {
-    return this.route.director.name;
-  }
-
   execute(request: Uint8Array, timeoutMs: number, settle: AttemptSettle, priority: WritePriority): void {
     this.begin(this.route.director, EXECUTE, request, timeoutMs, settle, priority);
   }

@@ -9,10 +9,10 @@ describe('metadata clients', () => {
   it('find the leader from any director, and all directors from one', async () => {
     const cluster = new MetadataCluster();
     cluster.elect(2);
-    const { metadata, backend } = cluster.connect([cluster.director(1)]);
+    const { metadata, route } = cluster.connect([cluster.director(1)]);
     await cluster.run(metadata.put('k', '1'));
     await cluster.clock.advance(HANDSHAKE_MS);
-    expect(backend.leader).to.equal(formatAddress(cluster.director(2).address));
+    expect(route.director.name).to.equal(formatAddress(cluster.director(2).address));
     await cluster.director(1).stop();
     await cluster.run(metadata.put('k', '2'));
     await cluster.close();
@@ -62,7 +62,7 @@ describe('metadata clients', () => {
     const read = client.metadata.get('k');
     await cluster.run(client.metadata.put('other', '1'));
     await cluster.clock.advance(HANDSHAKE_MS);
-    expect(client.backend.leader).to.equal(formatAddress(cluster.director(1).address));
+    expect(client.route.director.name).to.equal(formatAddress(cluster.director(1).address));
     expect((await cluster.run(read))?.text()).to.equal('2');
     expect(cluster.clock.nowMs() - startMs).to.be.below(1_000);
     await cluster.close();
@@ -104,7 +104,7 @@ describe('metadata clients', () => {
     cluster.director(0).group.isCutOff = true;
     cluster.elect(1);
     await cluster.run(client.metadata.put('k', '2'));
-    expect(client.backend.leader).to.equal(formatAddress(cluster.director(1).address));
+    expect(client.route.director.name).to.equal(formatAddress(cluster.director(1).address));
     await cluster.close();
   });
 
@@ -151,7 +151,7 @@ describe('metadata clients', () => {
     const client = cluster.connect();
     await cluster.run(client.metadata.put('k', '1'));
     for (let at = 0; at < 5; at += 1) await cluster.run(client.metadata.get('k', { consistency: 'eventual' }));
-    expect(client.backend.leader).to.equal(formatAddress(cluster.director(1).address));
+    expect(client.route.director.name).to.equal(formatAddress(cluster.director(1).address));
     await cluster.close();
   });
 });
