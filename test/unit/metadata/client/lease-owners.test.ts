@@ -16,8 +16,8 @@ import type { KvAnswer } from '../../../../src/metadata/protocol/reply.js';
 import { decodeReply } from '../../../../src/metadata/protocol/reply-codec.js';
 import { MetadataService } from '../../../../src/metadata/service.js';
 import { methodRef } from '../../../../src/rpc/index.js';
-import { readProjectFile } from '../../../unit/project/project-root.js';
 import { MetadataCluster, type TestClient } from '../../../support/metadata-cluster.js';
+import { readProjectFile } from '../../../unit/project/project-root.js';
 import { put, range } from '../machine/kv-harness.js';
 
 const GRANT: KvCommand = { type: 'grantLease', ttlMs: 60_000, nowMs: 0 };

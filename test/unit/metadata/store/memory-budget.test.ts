@@ -1,7 +1,8 @@
 import { crc32 } from 'node:zlib';
 import { expect } from 'chai';
 import { RpcError, silentLogger } from '../../../../src/base/index.js';
-import { type KvCommand, KvMachine, MetadataStore } from '../../../../src/metadata/index.js';
+import { type KvCommand, KvMachine, MetadataStore, OWNER_KEYS } from '../../../../src/metadata/index.js';
+import { testIdentity } from '../../../../src/testing/index.js';
 import { GroupCluster } from '../../../support/group-cluster.js';
 import { testMetadataOptions } from '../../../support/options.js';
 
@@ -33,6 +34,14 @@ describe('metadata: the memory of a director', () => {
     expect(keys).to.be.within(1_500, 2_100);
     expect(machine.memory.bytes).to.be.within(8 * MiB, 9 * MiB);
     expect(await outcomeOf({ ...put(keys), key: '\u0000registry/w1' } as KvCommand, 'cluster')).to.equal('done');
+    // Before its first delete, an identity needs the record of its owner number.
+    const newcomer = testIdentity('client', 'newcomer');
+    await cluster.run(
+      new Promise((resolve, reject) =>
+        store.owners.identify(newcomer, { timeoutMs: 1_000 }, { resolve, reject }, resolve),
+      ),
+    );
+    expect([...machine.items(OWNER_KEYS)]).to.have.length(1);
 
     // Every other key is deleted, so each memory block stays partly in use.
     for (let key = 0; key < keys; key += 2) {
