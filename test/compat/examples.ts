@@ -24,8 +24,9 @@ const UPGRADE_STEPS = [
     from: "role: 'client', id: 'client'",
     to: "role: 'client', id: 'operator'",
   },
-  // A client follows a job that a handler has submitted.
+  // In each of these, a client follows a job that a handler has submitted.
   { file: 'book/src/guide/uploads.md', from: 'count: unary({', to: 'count: unary({ shared: true,' },
+  { file: 'dist/examples/image-service/service.js', from: 'concurrency: 2,', to: 'concurrency: 2, shared: true,' },
 ];
 const NOT_COPIED = /^(src|lib|node_modules|source\.tar|dist\/src\/cli\/main\.js)$/;
 
