@@ -1,6 +1,7 @@
 /** Inspects the parts of a schema of Valibot, zod 3 or zod 4. */
 
 export interface SchemaParts {
+  readonly all: ReadonlySet<object>;
   /** The objects with the parse methods of zod's parts that accept any number of items: arrays, records, maps and their like. */
   readonly collections: readonly object[];
   /** Whether a part may compute a valid result from the violations of another, as `catch` does. Also true if some are unknown. */
@@ -12,8 +13,8 @@ export function schemaParts(root: object): SchemaParts {
 }
 
 function inspect(root: object): SchemaParts {
-  const found = { collections: [] as object[], readsViolations: false };
   const schemas = new Set<Schema>([root]);
+  const found = { all: schemas, collections: [] as object[], readsViolations: false };
   const targets = new Map<Getter, unknown>();
   for (const schema of schemas) {
     if (schemas.size > SCHEMAS_MAX) return { ...found, readsViolations: true };

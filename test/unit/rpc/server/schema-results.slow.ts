@@ -190,5 +190,28 @@ describe('the input of a handler', () => {
         .that.includes({ reason: 'INPUT_INVALID' });
       expect(checks).to.be.below(LIMITS.schemaViolationsMax + 100);
     });
+
+    // In Valibot, `refined` copies the configuration.
+    const wrapper = name === 'Valibot' ? 'refined' : 'awaited';
+    it(`is bounded in ${name} inside a part that is ${wrapper}, also for concurrent messages`, async () => {
+      let checks = 0;
+      const isText = (value: unknown): boolean => ++checks > 0 && typeof value === 'string';
+      const texts = library.array(library.custom(isText) as never);
+      const schema = library.summary(library[wrapper](texts as never) as never) as Schema;
+      const many = Array(4 * LIMITS.schemaViolationsMax).fill(null);
+      const few = Array(2_000).fill(null);
+      const results = await Promise.all([few, many, many].map((message) => received(schema, message)));
+      // An asynchronous parse of zod 3 starts the refinements of all items together. Only their violations are bounded.
+      if (name !== 'zod 3') expect(checks).to.be.below(3 * LIMITS.schemaViolationsMax);
+      expect(results).to.deep.equal([await ownResult(schema, few), undefined, undefined]);
+    });
   }
+
+  it('is what Valibot returns for a part that is derived from the whole schema during the validation', async () => {
+    const entries = { id: v.number(), secret: v.optional(v.string()), padding: v.optional(v.any()) };
+    const child: v.GenericSchema = v.optional(v.lazy((): v.GenericSchema => v.pick(Tree, ['id'])));
+    const Tree = v.object({ ...entries, child });
+    const message = { id: 1, padding, child: { id: 2, secret: 'x' } };
+    expect(await received(Tree, message)).to.deep.equal({ value: { id: 1, padding, child: { id: 2 } } });
+  });
 });
