@@ -42,6 +42,8 @@ const Shop = defineService('shop', {
   reject: unary<RpcCode, void>({ input: v.string() as v.GenericSchema<RpcCode> }),
   declared: withErrors(unary<void, void>(), { UNAVAILABLE: v.object({}) }),
   follow: serverStream<void, number>(),
+  askWrongly: unary<void, void>(),
+  askDenied: unary<void, void>(),
 });
 const Cart = defineActor('cart', { add: unary<void, void>() });
 const Door = defineActor('door', { hold: unary<void, void>(), knock: unary<void, void>() });
@@ -62,6 +64,8 @@ const shop = implement(Shop, {
   hang: (_input, { signal }) => new Promise((resolve) => signal.addEventListener('abort', () => resolve())),
   reject: (code) => Promise.reject(new RpcError(code, 'your mistake')),
   declared: () => Promise.reject(new RpcError('UNAVAILABLE', 'closed today', { details: {} })),
+  askWrongly: (_input, { client }) => client.service(Shop).reject(1 as never),
+  askDenied: (_input, { client }) => client.service(Shop).reject('PERMISSION_DENIED'),
   async *follow() {
     for (;;) yield 1;
   },
@@ -80,7 +84,7 @@ describe('failing calls in a cluster', () => {
     director = await Director.start({ ...common, id: 'd1', tls: await tlsOf('director', 'd1'), http: '0.0.0.0:0' });
     address = `127.0.0.1:${director.address.port}`;
     const operator = await connectDirectors({ directors: [address], tls: await tlsOf('client', 'operator') });
-    await operator.admin(address).setAccess('worker:*', ['read:*', 'write:*', 'watch:*']);
+    await operator.admin(address).setAccess('worker:*', ['read:*', 'write:*', 'watch:*', 'call:shop.reject']);
     await operator.close();
     const services = [
       shop,
@@ -145,6 +149,19 @@ describe('failing calls in a cluster', () => {
       expect(calls).to.deep.include({ workers: ['w1'], total: 3, codes: [{ code: 'INTERNAL', count: 3 }] });
       expect(calls?.latest.message).to.equal(`${method} has no database: postgres://***@db is down`);
       expect(calls?.latest.failureId).to.match(/^[0-9a-f]{16}$/);
+    });
+  }
+
+  for (const [name, cause] of [
+    ['askWrongly', 'does not match its schema'],
+    ['askDenied', 'your mistake'],
+  ] as const) {
+    it(`reports shop.${name}, which passes on the rejection of its own request`, async () => {
+      await failThrice(() => client.service(Shop)[name]());
+      const { calls } = await diagnosisOf(`shop.${name}`);
+      expect(calls).to.deep.include({ total: 3, codes: [{ code: 'INTERNAL', count: 3 }] });
+      expect(calls?.latest.message).to.include(cause);
+      expect((await diagnosisOf('shop.reject')).calls).to.equal(undefined);
     });
   }
 
