@@ -60,7 +60,6 @@ export {
   isPublicReason,
   messageOf,
   operationError,
-  operationErrorFrom,
   originOfThrown,
   RpcError,
   type RpcErrorOptions,
@@ -118,7 +117,7 @@ export {
 } from './issuer-expiry.js';
 export { KeyedSemaphore } from './keyed-semaphore.js';
 export { LatencyHistogram, type LatencySummary } from './latency-histogram.js';
-export { LimitLog } from './limit-log.js';
+export { LimitLog, LOG_INTERVAL_MS } from './limit-log.js';
 export { LIMITS } from './limits.js';
 export { type AbortSource, eitherSignal, linkSignals, offAbort, onAbort } from './linked-signals.js';
 export { Listeners } from './listeners.js';

@@ -24,9 +24,9 @@ export class LimitLog {
     const entry = this.byMessage.get(message) ?? { dueMs: nowMs, count: 0 };
     entry.count += 1;
     if (nowMs < entry.dueMs) return;
-    this.byMessage.set(message, { dueMs: nowMs + INTERVAL_MS, count: 0 });
+    this.byMessage.set(message, { dueMs: nowMs + LOG_INTERVAL_MS, count: 0 });
     this.logger.warn({ peer: peer?.id, peerRole: peer?.role, cause, count: entry.count }, message);
   }
 }
 
-const INTERVAL_MS = 10_000;
+export const LOG_INTERVAL_MS = 10_000;

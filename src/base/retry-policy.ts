@@ -6,7 +6,6 @@ import {
   asOperationError,
   type FailedAttempt,
   isPublicReason,
-  operationErrorFrom,
   originOfThrown,
   RpcError,
   rowOf,
@@ -285,7 +284,7 @@ export async function retryTransient<T>(
     try {
       return await attempt(deadlineMs - clock.nowMs());
     } catch (thrown) {
-      const error = operationErrorFrom(thrown);
+      const error = RpcError.from(thrown);
       const pauseMs = attempts.retryDelayMs(error, true, clock.nowMs());
       if (pauseMs === undefined) throw error;
       await pause(clock, pauseMs);

@@ -1,5 +1,5 @@
 import { ClusterAdmin, type ClusterMember, ClusterService, type ClusterStatus } from '../admin/index.js';
-import { operationErrorFrom, pause, RpcError } from '../base/index.js';
+import { pause, RpcError } from '../base/index.js';
 import { requireFactory } from '../config/index.js';
 import type { Metadata } from '../metadata/index.js';
 import type { Metric } from '../observability/index.js';
@@ -252,7 +252,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
       }
       return this.startUnary(sharded, input, options === undefined ? undefined : CALL_OPTIONS.read(options));
     } catch (error) {
-      return Promise.reject(operationErrorFrom(error));
+      return Promise.reject(RpcError.from(error));
     }
   }
 
@@ -407,7 +407,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
       endCapture(message);
       return result;
     } catch (error) {
-      return Promise.reject(operationErrorFrom(error));
+      return Promise.reject(RpcError.from(error));
     }
   }
 

@@ -1,4 +1,13 @@
-import { hashId, interruptible, OPTION, OptionReader, offAbort, onAbort, RpcError } from '../base/index.js';
+import {
+  hashId,
+  interruptible,
+  OPTION,
+  OptionReader,
+  offAbort,
+  onAbort,
+  operationError,
+  type RpcError,
+} from '../base/index.js';
 import {
   type RegistryWatcher,
   type WorkerChange,
@@ -162,7 +171,7 @@ export class WorkerRegistry implements AsyncDisposable {
     if (selected !== undefined) return selected;
     const matching = filter === undefined ? '' : ` that matches ${JSON.stringify(filter)}`;
     const known = this.deps.table.size;
-    throw RpcError.of('NO_WORKER', `no worker${matching} accepts calls at the moment (${known} known in total)`);
+    throw operationError('NO_WORKER', `no worker${matching} accepts calls at the moment (${known} known in total)`);
   }
 }
 

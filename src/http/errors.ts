@@ -3,6 +3,7 @@ import {
   isPublicReason,
   isRecord,
   loggedFailureOf,
+  originOf,
   REASONS,
   type RpcCode,
   RpcError,
@@ -37,7 +38,8 @@ export class Rejection extends RpcError {
  */
 export function publicError(thrown: unknown): RpcError {
   if (thrown instanceof Rejection) return thrown;
-  if (!(thrown instanceof RpcError) || isWrapped(thrown)) return new RpcError('INTERNAL', 'the gateway failed');
+  const isException = !(thrown instanceof RpcError) || originOf(thrown) === 'exception';
+  if (isException) return new RpcError('INTERNAL', 'the gateway failed');
   // With 401 or 403, a page would sign its user out for the operator's mistake. A retry fails until the operator acts.
   if (isDenial(thrown)) {
     const reason = thrown.reason === 'FORBIDDEN' ? thrown.reason : 'CONNECT_FAILED';
@@ -121,11 +123,6 @@ export function errorResponse(error: RpcError, headers: ResponseHeaders): HttpRe
   headers.set('cache-control', 'no-store');
   headers.set('content-type', 'application/json');
   return { status, headers, body: Buffer.from(JSON.stringify(errorJson(error))) };
-}
-
-/** Whether `RpcError.from` created the error by wrapping another, such as a client interceptor's. */
-function isWrapped({ code, cause }: RpcError): boolean {
-  return code === 'UNKNOWN' && cause !== undefined && (!(cause instanceof RpcError) || isWrapped(cause));
 }
 
 function detailsJson(details: unknown): unknown {

@@ -120,14 +120,14 @@ export class RpcError extends Error {
       return setOrigin(operationError('INPUT_INVALID', error.message, { cause: error }), 'cluster');
     }
     if (isError(error) && error.name === 'AbortError') {
-      return RpcError.of('CANCELLED_BY_CALLER', error.message, { cause: error });
+      return operationError('CANCELLED_BY_CALLER', error.message, { cause: error });
     }
     return unknownError(error);
   }
 }
 
 function unknownError(thrown: unknown): RpcError {
-  return setOrigin(new RpcError('UNKNOWN', messageOf(thrown), { cause: thrown }), 'exception');
+  return asOperationError(setOrigin(new RpcError('UNKNOWN', messageOf(thrown), { cause: thrown }), 'exception'));
 }
 
 /**
@@ -149,21 +149,14 @@ export function operationError(
   return asOperationError(RpcError.of(reason, message, options));
 }
 
-/** Like `RpcError.from`, but an error that it creates has the mark of {@link asOperationError}, and so is not taken for deliberate. */
-export function operationErrorFrom(thrown: unknown): RpcError {
-  return thrown instanceof RpcError ? thrown : asOperationError(RpcError.from(thrown));
-}
-
 /**
  * Returns the error of an operation in which application code has thrown, such as the source of an upload. A deliberate error
  * stays one. It keeps its identity, or at least its class and properties if it is frozen.
  */
 export function adoptError(thrown: unknown): RpcError {
   // The operation watches its own signal, so this error comes from another one.
-  if (isError(thrown) && thrown.name === 'AbortError' && !(thrown instanceof RpcError)) {
-    return asOperationError(unknownError(thrown));
-  }
-  const error = operationErrorFrom(thrown);
+  if (isError(thrown) && thrown.name === 'AbortError' && !(thrown instanceof RpcError)) return unknownError(thrown);
+  const error = RpcError.from(thrown);
   if (isOperationError(error)) return error;
   return asOperationError(setOrigin(Object.isExtensible(error) ? error : cloneOf(error), originOfThrown(error)));
 }

@@ -1,12 +1,4 @@
-import {
-  Attempts,
-  certifies,
-  deniedIn,
-  FlotillaError,
-  operationErrorFrom,
-  type RetryCost,
-  RpcError,
-} from '../../base/index.js';
+import { Attempts, certifies, deniedIn, FlotillaError, type RetryCost, RpcError } from '../../base/index.js';
 import {
   type ClusterCallOptions,
   isExemptFromShedding,
@@ -166,7 +158,7 @@ export class CallLoop implements CallView {
     try {
       step = given ?? this.pick();
     } catch (error) {
-      this.handler.giveUp(error instanceof FlotillaError ? error : operationErrorFrom(error));
+      this.handler.giveUp(error instanceof FlotillaError ? error : RpcError.from(error));
       return;
     }
     if (step instanceof RemoteWorker) this.send(step);

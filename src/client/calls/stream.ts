@@ -1,12 +1,4 @@
-import {
-  atCaller,
-  eitherSignal,
-  type FlotillaError,
-  offAbort,
-  onAbort,
-  operationErrorFrom,
-  RpcError,
-} from '../../base/index.js';
+import { atCaller, eitherSignal, type FlotillaError, offAbort, onAbort, RpcError } from '../../base/index.js';
 import {
   type ClientRequest,
   type ClusterCallOptions,
@@ -64,7 +56,7 @@ async function upload(env: CallEnvironment, request: StreamRequest, defaultTimeo
       stream.succeeded(worker);
       return value;
     } catch (error) {
-      stream.failed(worker, operationErrorFrom(error), false);
+      stream.failed(worker, RpcError.from(error), false);
     }
   }
 }
@@ -112,7 +104,7 @@ export async function* streamReplies(
       duration.end();
       return;
     } catch (error) {
-      failure = operationErrorFrom(error);
+      failure = RpcError.from(error);
     } finally {
       offAbort(signal, abandon);
       if (failure === undefined) abandon();

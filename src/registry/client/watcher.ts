@@ -5,6 +5,7 @@ import {
   isPermanentRejection,
   LIMITS,
   type Logger,
+  operationError,
   type Random,
   RpcError,
   type Timer,
@@ -102,7 +103,7 @@ export class RegistryWatcher {
       const names = String(this.directors);
       const cause = this.error === undefined ? '' : `: ${this.error.message}`;
       const message = `no director answered within ${timeoutMs} ms (tried ${names})${cause}`;
-      timeout.reject(RpcError.of('CONNECT_FAILED', message, { cause: this.error }));
+      timeout.reject(operationError('CONNECT_FAILED', message, { cause: this.error }));
     });
     try {
       await Promise.race([this.synced.promise, timeout.promise]);

@@ -4,8 +4,7 @@ import {
   LIMITS,
   offAbort,
   onAbort,
-  operationErrorFrom,
-  type RpcError,
+  RpcError,
   type Settle,
   type Timer,
 } from '../../base/index.js';
@@ -101,7 +100,7 @@ export class ClientCall implements InFlightCall {
       }
       value = readPayload(flags, bytes, payloadStart, end, messageBytesMax);
     } catch (error) {
-      const cause = operationErrorFrom(error);
+      const cause = RpcError.from(error);
       // The handler has run. Only its answer cannot be read.
       this.fail(cause.copy({ details: undefined, maybeExecuted: true, retryable: false, cause }));
       return;

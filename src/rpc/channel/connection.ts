@@ -6,7 +6,6 @@ import {
   LIMITS,
   LimitLog,
   LivenessTimer,
-  operationErrorFrom,
   RpcError,
   type Settle,
   type SocketAddress,
@@ -221,7 +220,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     try {
       encoded = encodeFor(this, input, method, 'input');
     } catch (error) {
-      settle.reject(operationErrorFrom(error));
+      settle.reject(RpcError.from(error));
       return undefined;
     }
     const sizeBytes = countedBytes(encoded);
@@ -272,7 +271,7 @@ export class ClientConnection implements ConnectionHandler, ClientLaneOwner {
     } catch (error) {
       abandonFrame(lane.out, mark);
       this.calls.remove(id);
-      settle.reject(operationErrorFrom(error));
+      settle.reject(RpcError.from(error));
       return;
     }
     call.queuedOn(lane, lane.out.length - mark);

@@ -7,7 +7,6 @@ import {
   offAbort,
   onAbort,
   operationError,
-  operationErrorFrom,
   RpcError,
 } from '../../base/index.js';
 import type { CallOptions } from '../caller.js';
@@ -76,13 +75,13 @@ function needsOwner(source: unknown): boolean {
 
 /** The result of a call of any kind that fails before it starts. */
 export function failedCall(kind: MethodKind, error: unknown): Promise<unknown> | AsyncIterable<unknown> {
-  return hasStreamResult(kind) ? failedStream(error) : Promise.reject(operationErrorFrom(error));
+  return hasStreamResult(kind) ? failedStream(error) : Promise.reject(RpcError.from(error));
 }
 
 /** A stream that throws `error` to its reader. */
 // biome-ignore lint/correctness/useYield: it fails before its first message
 export async function* failedStream(error: unknown): AsyncGenerator<never, void, undefined> {
-  throw operationErrorFrom(error);
+  throw RpcError.from(error);
 }
 
 /**

@@ -1,4 +1,4 @@
-import { Listeners, operationErrorFrom, type RpcError, rejectAtCaller, type Settle } from '../../base/index.js';
+import { Listeners, RpcError, rejectAtCaller, type Settle } from '../../base/index.js';
 import type { CloseReason } from '../../transport/index.js';
 import type { Caller, CallOptions, ClusterCallOptions, MethodRef } from '../caller.js';
 import { IdleWaiters } from '../idle-waiters.js';
@@ -241,7 +241,7 @@ export class CompleteRpcChannel implements Caller {
     try {
       checked = options === undefined ? undefined : CALL_OPTIONS.read(options);
     } catch (error) {
-      settle.reject(operationErrorFrom(error));
+      settle.reject(RpcError.from(error));
       return;
     }
     checked = withQueueBudget(method, checked, this.options.clock);
@@ -263,7 +263,7 @@ export class CompleteRpcChannel implements Caller {
     try {
       return this.unaryWithRetry(method, input, options === undefined ? undefined : CALL_OPTIONS.read(options));
     } catch (error) {
-      return Promise.reject(operationErrorFrom(error));
+      return Promise.reject(RpcError.from(error));
     }
   }
 
@@ -375,7 +375,7 @@ export class CompleteRpcChannel implements Caller {
     try {
       input = beginCapture(value, method);
     } catch (error) {
-      return Promise.reject(operationErrorFrom(error));
+      return Promise.reject(RpcError.from(error));
     }
     const options = withQueueBudget(method, given, this.options.clock);
     const deadlineMs = this.admission.deadlineOf(options);
@@ -410,7 +410,7 @@ export class CompleteRpcChannel implements Caller {
     try {
       input = captureMessage(given, method);
     } catch (error) {
-      settle.reject(operationErrorFrom(error));
+      settle.reject(RpcError.from(error));
       return;
     }
     const captured = { method, input, options, deadlineMs, settle };

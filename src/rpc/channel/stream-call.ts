@@ -8,6 +8,7 @@ import {
   LIMITS,
   offAbort,
   onAbort,
+  operationError,
   originOf,
   RpcError,
   setCalledMethod,
@@ -312,7 +313,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
     queue.overdueError = () => {
       if (this.signal?.aborted === true) return abortError(this.signal, true);
       if (flow.clock.nowMs() < this.deadlineMs) return undefined;
-      return RpcError.of('DEADLINE', `the replies from ${connection.name} were not read in time`);
+      return operationError('DEADLINE', `the replies from ${connection.name} were not read in time`);
     };
     return queue;
   }
@@ -370,7 +371,7 @@ export class ClientStreamCall implements InFlightCall, StreamHandler, FrameSink,
     if (!serverFinished || !this.sideEnded) this.stream.reset(code);
     if (error?.maybeExecuted !== false) this.onAccepted();
     this.writer.close();
-    this.replies.finish(error);
+    this.replies.finish(asOperationError(error));
     this.replies.heap?.releaseWith(this.replies);
     this.onEnd?.(outcome);
   }

@@ -1,4 +1,4 @@
-import { type Clock, LIMITS, operationErrorFrom, RpcError, type Settle } from '../../base/index.js';
+import { asOperationError, type Clock, LIMITS, RpcError, type Settle } from '../../base/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
 import { fairnessKeyOf } from '../fairness-key.js';
 import type { ClassLatency } from '../latency.js';
@@ -46,7 +46,7 @@ export class StreamCalls {
     const upload = this.ticketOf(method, options, deadlineMs, capturedBytes(input));
     const fail = (error: unknown): void => {
       this.uploads.onEnd(upload, 'failed');
-      settle.reject(operationErrorFrom(error));
+      settle.reject(RpcError.from(error));
     };
     const call = { method, input, options, settle, upload, fail };
     const start = (): void => this.startUnary(this.connections.current ?? main, call);
@@ -151,7 +151,7 @@ export class StreamCalls {
       .finally(record)
       .then(
         (value) => settle.resolve(value),
-        (error) => settle.reject(operationErrorFrom(error)),
+        (error) => settle.reject(RpcError.from(error)),
       );
   }
 
@@ -203,7 +203,7 @@ export class StreamCalls {
     const call = await new Promise<ClientStreamCall>((resolve, reject) => {
       const fail = (error: RpcError): void => {
         onEnd('failed');
-        reject(error);
+        reject(asOperationError(error));
       };
       const onOpened = (opened: ClientStreamCall): void => {
         this.uploads.onOpened(ticket, opened);
@@ -248,7 +248,7 @@ export class StreamCalls {
       try {
         resolve(new ClientStreamCall(carrier, method, options, onceOpen(options, deadlineMs), 'data'));
       } catch (error) {
-        reject(operationErrorFrom(error));
+        reject(RpcError.from(error));
       }
     };
     open();

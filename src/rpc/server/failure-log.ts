@@ -5,18 +5,23 @@ import {
   describeThrown,
   errorFields,
   isError,
+  LOG_INTERVAL_MS,
   type LoggedFailure,
   newFailureId,
   ownMessage,
+  RpcError,
 } from '../../base/index.js';
 import type { AnyMethod, CallContext } from '../service.js';
 import type { ServerOptions } from './options.js';
 
 /** Logs the errors that a server withholds from its callers, each under an id that the caller gets too. */
 export class FailureLog {
-  private readonly server: Pick<ServerOptions, 'identity' | 'logger' | 'random'>;
+  private readonly server: Pick<ServerOptions, 'clock' | 'identity' | 'logger' | 'random'>;
+  /** The ids of the transient errors that were logged in the current interval, by method and text. */
+  private readonly recentIds = new Map<string, string>();
+  private intervalEndMs = 0;
 
-  constructor(server: Pick<ServerOptions, 'identity' | 'logger' | 'random'>) {
+  constructor(server: FailureLog['server']) {
     this.server = server;
   }
 
@@ -24,9 +29,11 @@ export class FailureLog {
   write(call: FailedCall, err: unknown, detail: string | undefined): LoggedFailure {
     const { method, peer, headers, logScope } = call;
     const { identity, logger, random = { bytes: randomBytes } } = this.server;
-    const failureId = newFailureId(random);
     const traceId = logScope?.traceId ?? TRACEPARENT.exec(headers.traceparent ?? '')?.[1];
     const text = describeThrown(err, ownMessage);
+    const newId = newFailureId(random);
+    const isTransient = err instanceof RpcError && (err.retryable || err.reason === 'DEADLINE');
+    const failureId = isTransient ? this.sharedId(`${method} ${text}`, newId) : newId;
     const cleaned = describeThrown(err);
     const quotesValue = text !== cleaned;
     loggedCauses.set(call, cleaned);
@@ -42,12 +49,22 @@ export class FailureLog {
       ...(quotesValue ? { hint: 'the log level debug shows the omitted values' } : {}),
     };
     const log = (): void => {
-      logger.error(fields, 'handler failed');
+      logger[failureId === newId ? 'error' : 'debug'](fields, 'handler failed');
       if (quotesValue) logger.debug({ method, failureId, text }, 'the whole text of a failure');
     };
     if (logScope?.resource === undefined) log();
     else logScope.resource.runInAsyncScope(log);
     return { failureId, failedNode: identity.id };
+  }
+
+  /** An overload or an outage fails thousands of calls per second, whose entries would displace all others. */
+  private sharedId(key: string, newId: string): string {
+    const nowMs = this.server.clock.nowMs();
+    if (nowMs >= this.intervalEndMs || this.recentIds.size >= RECENT_IDS_MAX) {
+      this.recentIds.clear();
+      this.intervalEndMs = nowMs + LOG_INTERVAL_MS;
+    }
+    return this.recentIds.getOrInsert(key, newId);
   }
 }
 
@@ -88,5 +105,6 @@ export class LogScope {
   }
 }
 
+const RECENT_IDS_MAX = 1_000;
 /** https://www.w3.org/TR/trace-context/#traceparent-header */
 const TRACEPARENT = /^[0-9a-f]{2}-(?!0{32})([0-9a-f]{32})-[0-9a-f]{16}-/;

@@ -1,4 +1,4 @@
-import { operationErrorFrom, RpcError } from '../../../base/index.js';
+import { RpcError } from '../../../base/index.js';
 import { withRequiredPermissions } from '../../../rpc/index.js';
 import type { MetadataApi } from '../api.js';
 import type { MetadataEntry, MetadataValue } from '../entry.js';
@@ -109,7 +109,7 @@ export class LockQueue {
   }
 
   private failureOf({ lease }: QueuePlace, signal: AbortSignal): unknown {
-    if (signal.aborted) return operationErrorFrom(signal.reason);
+    if (signal.aborted) return RpcError.from(signal.reason);
     return lease.lost.aborted ? leaseLost(this.prefix, lease.lost.reason) : undefined;
   }
 }

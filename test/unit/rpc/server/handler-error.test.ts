@@ -1,12 +1,5 @@
 import { expect } from 'chai';
-import {
-  adoptError,
-  asOperationError,
-  isInternalError,
-  operationError,
-  operationErrorFrom,
-  RpcError,
-} from '../../../../src/base/index.js';
+import { adoptError, asOperationError, isInternalError, operationError, RpcError } from '../../../../src/base/index.js';
 import { errorForCaller } from '../../../../src/rpc/channel/owned-stream.js';
 import { errorOfHandler as told } from '../../../support/handler-error.js';
 
@@ -49,7 +42,7 @@ describe('the error of a handler', () => {
   });
 
   it('keeps its identity and its public text when the same object fails an operation', () => {
-    for (const convert of [adoptError, errorForCaller, operationErrorFrom]) {
+    for (const convert of [adoptError, errorForCaller, RpcError.from]) {
       const shared = RpcError.of('INPUT_INVALID', 'no');
       expect(convert(shared), convert.name).to.equal(shared);
       expect(isInternalError(told(shared)), convert.name).to.equal(false);

@@ -5,6 +5,7 @@ import {
   asOperationError,
   clusterError,
   guardedLogger,
+  nodeId,
   operationError,
   REASONS,
   RPC_REASONS,
@@ -16,6 +17,9 @@ import {
 } from '../../../../src/base/index.js';
 import { unary, withErrors } from '../../../../src/rpc/index.js';
 import { shedError } from '../../../../src/rpc/overload/errors.js';
+import { FailureLog } from '../../../../src/rpc/server/failure-log.js';
+import { handlerError } from '../../../../src/rpc/server/handler-error.js';
+import { systemClock } from '../../../../src/system/index.js';
 import { errorOfHandler } from '../../../support/handler-error.js';
 
 describe('the text of an error that a handler passes on', () => {
@@ -36,6 +40,7 @@ describe('the text of an error that a handler passes on', () => {
     RpcError.of('LOCK_LOST', 'the handler of secret failed'),
     quoting('NO_WORKER').copy({ maybeExecuted: false }, 'another secret'),
     RpcError.from(new Error('secret')),
+    RpcError.from(new DOMException('secret', 'AbortError')),
   ];
   const received = (error: RpcError) => asOperationError(setCalledMethod(setOrigin(error, 'handler'), 'demo.inner'));
 
@@ -102,6 +107,27 @@ describe('the text of an error that a handler passes on', () => {
     errorOfHandler(operationError('OUTPUT_INVALID', 'the output does not match its schema: secret'), 'a.b', {}, logger);
     expect(lines.error).to.include('log level debug').and.not.include('secret');
     expect(lines.debug).to.include('secret');
+  });
+
+  it('is logged once in 10 s for each method and text of a transient error, under the id that all those callers get', () => {
+    let nowMs = 0;
+    const ids: unknown[] = [];
+    const log = new FailureLog({
+      clock: Object.create(systemClock, { nowMs: { value: () => nowMs } }),
+      identity: { id: nodeId('w1'), role: 'worker' },
+      logger: { ...silentLogger, error: (fields) => void ids.push(Reflect.get(fields, 'failureId')) },
+    });
+    const peer = { id: nodeId('app'), role: 'client' } as const;
+    const fail = (method: string, reason: RpcReason) =>
+      handlerError(operationError(reason, reason), { method, headers: {}, peer }, log).failureId;
+    const failAll = () => [fail('a.b', 'OVERLOADED'), fail('a.b', 'DEADLINE'), fail('a.c', 'OVERLOADED')];
+
+    expect(failAll()).to.deep.equal(ids);
+    nowMs = 9_999;
+    expect(failAll()).to.deep.equal(ids).and.have.length(3);
+    nowMs = 10_000;
+    expect(failAll()).to.deep.equal(ids.slice(3));
+    expect([fail('a.b', 'OUTPUT_INVALID'), fail('a.b', 'OUTPUT_INVALID')]).to.deep.equal(ids.slice(6));
   });
 
   it('keeps the kind of limit of a call that was shed', () => {
