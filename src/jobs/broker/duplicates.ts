@@ -56,9 +56,10 @@ export class Duplicates {
     const hasSameRoot = attempt?.parent.children.has(job) || isSameAccount(job.account, attempt?.account ?? submitter);
     const isOwn = hasSameRoot && isSameAccount(job.submitter, submitter);
     // An administrator or a root's client may take the job by its id. A worker may not, because it serves every tenant.
-    const mayTake = isById && attempt === undefined && actsFor(requesterOf(peer, headers), job.account);
+    const mayTake = attempt === undefined && actsFor(requesterOf(peer, headers), job.account);
     if (!isOwn && !isShared && !mayTake) throw foreignId(job);
     if (isById) return 'use';
+    if (!isOwn && !isShared) throw idConflict(job, 'another submitter');
 
     const record = this.claims.recordOf(job);
     const match = this.matchInput(job, record, input);

@@ -109,7 +109,9 @@ export class Families {
     for (const parent of child.asChild?.parents ?? []) {
       if (!cancelled.has(parent) && !isCancelled(parent)) return false;
     }
-    return this.claims.recordOf(child).parent !== undefined;
+    const { parent } = this.claims.recordOf(child);
+    // The submitter of an adopted job still wants it.
+    return parent !== undefined && parent.isAdopted !== true;
   }
 }
 

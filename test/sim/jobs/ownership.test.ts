@@ -107,7 +107,7 @@ describe("a client's job", () => {
   it('is the duplicate of an administrator only by its id, because its handler has seen another caller', async () => {
     const { ann, admin, run, resultOf } = await branch();
     await run(ann.statement('rates', { id: 'a' }));
-    await rejects(run(admin.statement('rates', { id: 'a' })), /belongs to another submitter/);
+    await rejects(run(admin.statement('rates', { id: 'a' })), /has another submitter: .*matchBy/);
     expect(await resultOf(admin.statement('other', { id: 'a', matchBy: 'id' }))).to.equal('rates');
   });
 });
@@ -119,7 +119,7 @@ describe("a user's job", () => {
       expect(await resultOf(gateway.statement('rates', { id, ...as('ann') }))).to.equal('rates');
       for (const matchBy of ['input', 'id'] as const)
         await rejects(run(gateway.statement('rates', { id, matchBy, ...as('bob') })), /belongs to another submitter/);
-      await rejects(run(gateway.statement('rates', { id })), /belongs to another submitter/);
+      await rejects(run(gateway.statement('rates', { id })), /has another submitter/);
       expect(await run(gateway.statement.get(id).result())).to.equal('rates');
     }
   });
@@ -189,6 +189,16 @@ describe('a job of a shared method', () => {
     const parents = await run(Promise.all([ann.export({ delayMs: '1m' }, as('ann')), bob.export({}, as('bob'))]));
     expect(await run(outcomesOf(parents))).to.deep.equal(['succeeded', 'succeeded']);
     expect(await run(admin.statement.list())).to.have.length(1);
+  });
+
+  it("is not cancelled with another client's parent that has waited for it", async () => {
+    const { ann, bob, run, advance } = await branch(shared(Bank));
+    const own = await run(ann.statement('rates', { id: 'march', delayMs: '1m' }));
+    const parent = await run(bob.export({}));
+    await advance(5_000);
+    expect((await run(own.status()))?.parent?.id).to.equal(parent.id);
+    await run(parent.cancel());
+    expect(await run(own.result())).to.equal('rates');
   });
 
   it("follows the workers' definition, whatever a submitter declares", async () => {
