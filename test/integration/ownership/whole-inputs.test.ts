@@ -543,13 +543,14 @@ describe('the whole input', () => {
         fetch: () => Promise.reject(new Error('offline')),
       }).service(Files);
       for (const input of [wrapped('abc'), new Blob(['abc']).stream(), letters()]) {
-        expect(await failureOf(files.store(input))).to.include({ reason: 'CONNECTION_LOST' });
+        expect(await failureOf(files.store(input))).to.include({ reason: 'INPUT_CONSUMED', retryable: false });
         expect(await failureOf(files.store(input))).to.include({ reason: 'INPUT_INVALID' });
       }
       const unread = [...'abc'].values();
       await failureOf(files.store(unread, { signal: AbortSignal.abort() }));
       const restartable = Object.assign([...'abc'], { pipe: ignore });
-      for (const input of [unread, restartable, restartable]) {
+      expect(await failureOf(files.store(unread))).to.include({ reason: 'INPUT_CONSUMED' });
+      for (const input of [restartable, restartable]) {
         expect(await failureOf(files.store(input))).to.include({ reason: 'CONNECTION_LOST' });
       }
     });

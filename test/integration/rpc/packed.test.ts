@@ -90,7 +90,8 @@ onBothTransports('the format of messages', (world) => {
       expect(await world().run(shelf.ask(value))).to.deep.equal(value);
       const errors = await world().run(Promise.all([shelf.ask(larger), limited.ask(value)].map(failureOf)));
       expect(errors[0]?.message).to.include(`a message of ${size + 1} bytes is larger than the ${size} bytes`);
-      expect(errors[1]?.message).to.include(`a message of ${size} bytes is larger than the ${size - 1} bytes`);
+      // The same reply has passed a limit of one byte more. Only the worker's log has its size.
+      expect(errors[1]).to.include({ reason: 'MESSAGE_TOO_LARGE', maybeExecuted: true });
     });
   }
 });

@@ -44,11 +44,11 @@ describe('the durable jobs of the image service', () => {
     expect((await program.ended).code, program.output).to.equal(0);
   }
 
-  async function connect(to: string): Promise<ClusterClient> {
+  async function connect(to: string, id = 'client'): Promise<ClusterClient> {
     const tls = await ensureNodeCertificate({
       dir: join(directors.sandbox.dir, 'certs'),
       role: 'client',
-      id: 'client',
+      id,
     });
     return await ClusterClient.connect({ directors: to, tls, logger: silentLogger });
   }
@@ -112,9 +112,10 @@ describe('the durable jobs of the image service', () => {
     const upload = await jobs(client).method('uploads.add')({ image, width: 9 });
     const { id, isMainThread } = (await upload.result()) as { id: string; isMainThread: boolean };
     expect(isMainThread).to.equal(false);
-    for (const each of ['width-9', id]) {
-      const result = await resize.get(each).result();
-      expect('png' in result && expected(9).equals(result.png), each).to.equal(true);
+    await using operator = await connect(directors.address('d4'), 'operator');
+    for (const job of [resize.get('width-9'), jobs(operator).service(Images).resize.get(id)]) {
+      const result = await job.result();
+      expect('png' in result && expected(9).equals(result.png), job.id).to.equal(true);
     }
   });
 });
