@@ -1,6 +1,5 @@
 import type { RpcCode, RpcReason } from '../../base/index.js';
 import { interruptible } from '../../base/interruptible.js';
-import { linkSignals } from '../../base/linked-signals.js';
 import { typeOf } from '../../base/realms.js';
 import type { AnyMethod, Methods, RequestAndMessages, Service, ServiceClient } from '../../rpc/index.js';
 import { chunksOf, END_STREAM, ENVELOPES_TYPE, encodeEnvelope, KEEP_ALIVE, readEnvelopes } from './envelope.js';
@@ -53,13 +52,9 @@ function serviceClient<M extends Methods>(
       const input = kind === 'serverStream' ? copyOf(given) : given;
       const headers = Object.fromEntries([shared.headers, options?.headers].flatMap(headerEntries));
       const all = { ...shared, ...options, headers };
-      return interruptible(async function* (left) {
-        const { signal, unlink } = linkSignals(all.signal ?? undefined, left);
-        try {
-          yield* (resume ? subscribe : call)(`${service.name}/${name}`, method, input, { ...all, signal });
-        } finally {
-          unlink();
-        }
+      return interruptible((left) => {
+        const signal = all.signal ? AbortSignal.any([all.signal, left]) : left;
+        return (resume ? subscribe : call)(`${service.name}/${name}`, method, input, { ...all, signal });
       });
     };
     const single = async (input: unknown, options?: BrowserCallOptions): Promise<unknown> => {
