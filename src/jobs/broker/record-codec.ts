@@ -45,15 +45,20 @@ export function encodeRecord(record: JobRecord): Uint8Array {
 /** Appends the formats up to the last one whose fields the record uses. */
 function appendLaterFormats(fields: RecordFields, record: JobRecord): void {
   const { inputDigest, formerParent, trial, batchSizeMax, progress, sharing } = record;
-  const reads = sharing === 'never' ? [':identity'] : undefined;
-  const usesFormat5 = sharing === 'declared' || progress !== undefined;
+  const hasStarted = record.claim !== undefined || record.attempts.length > 0;
+  // A leader that does not know format 6 opens a job to all callers, unless its handler has read who they are.
+  const reads = sharing === 'never' || (sharing === 'undeclared' && hasStarted) ? READS_OF_CALLER : undefined;
+  const usesFormat6 = sharing === 'declared' || (sharing === 'undeclared' && hasStarted);
+  const usesFormat5 = usesFormat6 || progress !== undefined;
   if (usesFormat5 || (inputDigest ?? formerParent ?? trial ?? batchSizeMax ?? reads) !== undefined) {
     fields.push(3, inputDigest ?? null, formerParent ?? null, trial ?? null, batchSizeMax ?? null);
   }
   if (usesFormat5 || reads !== undefined) fields.push(4, reads ?? null);
   if (usesFormat5) fields.push(5, progress ?? null);
-  if (sharing === 'declared') fields.push(RECORD_FORMAT, true);
+  if (usesFormat6) fields.push(RECORD_FORMAT, sharing === 'declared');
 }
+
+const READS_OF_CALLER = [':identity', ':headers'];
 
 /** @throws FlotillaError `FORMAT_UNSUPPORTED` */
 export function decodeRecord(bytes: Uint8Array): JobRecord {
@@ -127,8 +132,8 @@ export function decodeRecord(bytes: Uint8Array): JobRecord {
  * @param dependsOn the permissions that a handler has checked, or what it has read about its caller, as the writers of formats 2
  *   to 5 recorded them. Such a job's outcome depends on that caller, whatever its method declares later.
  */
-function decodeSharing(isShared: true | undefined, dependsOn: readonly string[] | null | undefined): Sharing {
-  if (isShared === true) return 'declared';
+function decodeSharing(isShared: boolean | undefined, dependsOn: readonly string[] | null | undefined): Sharing {
+  if (isShared !== undefined) return isShared ? 'declared' : 'undeclared';
   return Array.isArray(dependsOn) ? 'never' : 'undeclared';
 }
 
@@ -193,7 +198,7 @@ type RecordFields = [
   progress?: Uint8Array | null,
   // Format 5 ends here.
   format6?: number,
-  isShared?: true,
+  isShared?: boolean,
 ];
 
 type ClaimFields = readonly [token: string, link: string, worker: string, isIdempotent: boolean];

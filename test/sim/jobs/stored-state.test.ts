@@ -272,7 +272,7 @@ describe('stored jobs', () => {
     expect(await listed()).to.deep.equal(['declared']);
     start(1, [], shared(Work));
     await advance(1_000);
-    expect(await listed()).to.deep.equal(['declared', 'undeclared']);
+    expect(await listed()).to.deep.equal(['declared', 'undeclared', 'started']);
   });
 
   it('are left alone in a later format', async () => {
