@@ -1,11 +1,12 @@
 import { generateKeyPairSync, type KeyObject, type X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import { FlotillaError, type NodeId, type NodeRole, nodeId } from '../base/index.js';
-import { CERTIFICATE_MODE, KEY_MODE, readIfPresent, readRequired, replaceFile, writeOnce } from './files.js';
+import { readIfPresent, readRequired } from './files.js';
 import { predecessorNames } from './fingerprints.js';
 import { parseCertificates, parseKey } from './pem.js';
 import { type CertificateTemplate, keyIdentifier, reissueCertificate, signCertificate } from './sign-certificate.js';
 import { nodeNames } from './subject-names.js';
+import { CERTIFICATE_MODE, KEY_MODE, replaceFile, writeOnce } from './write-files.js';
 
 export interface IssueOptions {
   readonly role: NodeRole;

@@ -7,19 +7,13 @@ export {
   type UsageProblems,
   usageProblems,
 } from './credentials.js';
-export {
-  addToDenyList,
-  denyFileOf,
-  readDenyList,
-  removeFromDenyList,
-  resolveFingerprint,
-  revokedIn,
-} from './deny-file.js';
+export { denyFileOf, readDenyList, resolveFingerprint, revokedIn } from './deny-file.js';
 export {
   parseDenyList,
   parseFingerprint,
 } from './deny-list.js';
 export { DevelopmentCa } from './development-ca.js';
+export { addToDenyList, removeFromDenyList } from './edit-deny-file.js';
 export { certificatesIn } from './files.js';
 export { allFingerprints, type Fingerprints, isListed, readFingerprints } from './fingerprints.js';
 export {

@@ -2,9 +2,10 @@ import type { X509Certificate } from 'node:crypto';
 import { existsSync, realpathSync } from 'node:fs';
 import { basename } from 'node:path';
 import { escapeText, FlotillaError, messageOf, type NodeRole } from '../base/index.js';
-import { DENY_LIST_HEADER, denyFileOf, revokedIn } from './deny-file.js';
+import { denyFileOf, revokedIn } from './deny-file.js';
 import { caFiles, DevelopmentCa, RENEW_CA_ADVICE } from './development-ca.js';
-import { CERTIFICATE_MODE, certificatesIn, readIfPresent, readRequired, replaceFile, writeOnce } from './files.js';
+import { DENY_LIST_HEADER } from './edit-deny-file.js';
+import { certificatesIn, readIfPresent, readRequired } from './files.js';
 import { isListed } from './fingerprints.js';
 import {
   checkNodeCertificate,
@@ -22,6 +23,7 @@ import {
 import { parseCertificates } from './pem.js';
 import { describeCertificate, readCertificate } from './read-certificate.js';
 import { hostNames, normalizeHosts } from './subject-names.js';
+import { CERTIFICATE_MODE, replaceFile, writeOnce } from './write-files.js';
 
 export interface InitCertificatesOptions {
   readonly dir: string;

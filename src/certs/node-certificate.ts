@@ -5,10 +5,11 @@ import { FlotillaError, identityUri, type NodeRole } from '../base/index.js';
 import { chainProblem, expiredIssuerProblem, issuerExpiryOf, parseCredentials } from './credentials.js';
 import { denyFileOf, revokedIn } from './deny-file.js';
 import { caFiles, certifiableId, DAY_MS, DevelopmentCa, newKeyPem } from './development-ca.js';
-import { CERTIFICATE_MODE, KEY_MODE, readIfPresent, readRequired, replaceFile, writeOnce } from './files.js';
+import { readIfPresent, readRequired } from './files.js';
 import { isListed, readFingerprints } from './fingerprints.js';
 import { parseKey } from './pem.js';
 import { describeCertificate, readCertificate } from './read-certificate.js';
+import { CERTIFICATE_MODE, KEY_MODE, replaceFile, writeOnce } from './write-files.js';
 
 /** The files that a node needs for TLS. They can be passed to the transport as `TlsOptions`. */
 export interface NodeCertificateFiles {

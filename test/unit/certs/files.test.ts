@@ -2,7 +2,7 @@ import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { KEY_MODE, writeOnce } from '../../../src/certs/files.js';
+import { KEY_MODE, writeOnce } from '../../../src/certs/write-files.js';
 import { temporaryDirectory } from '../../support/certs.js';
 
 describe('a certificate file on a file system without hard links', () => {

@@ -3,7 +3,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { replaceFile, writeOnce } from '../../../src/certs/files.js';
+import { replaceFile, writeOnce } from '../../../src/certs/write-files.js';
 import { writeAtomically } from '../../../src/cli/output/write-file.js';
 import { syncNameOf } from '../../../src/system/index.js';
 import { skip } from '../../support/skip.js';
