@@ -6,6 +6,7 @@ import { serviceClient } from '../../../src/rpc/index.js';
 import { STREAM_KIND } from '../../../src/rpc/wire/frame.js';
 import { testIdentity } from '../../../src/testing/index.js';
 import { BufferBudget, type Endpoint } from '../../../src/transport/index.js';
+import { originalError } from '../../support/original-error.js';
 import {
   chunks,
   countChecked,
@@ -28,13 +29,16 @@ const REJECTED = 'a call was rejected for lack of buffer memory';
 const outcome = (call: Promise<unknown>) =>
   call.then(
     () => 'ok',
-    (error: RpcError) => error.reason,
+    (error: RpcError) => originalError(error).reason,
   );
 /** Like `outcome`, and names what the node had no memory for. */
 const outcomeWithCause = (call: Promise<unknown>) =>
   call.then(
     () => 'ok',
-    ({ reason, message }: RpcError) => `${reason}: ${/no memory left for (.+) \(/.exec(message)?.[1] ?? message}`,
+    (error: RpcError) => {
+      const { reason, message } = originalError(error);
+      return `${reason}: ${/no memory left for (.+) \(/.exec(message)?.[1] ?? message}`;
+    },
   );
 
 /** @param open creates an endpoint of the transport */
@@ -133,7 +137,7 @@ export function describeMemoryLimit(name: string, open: typeof endpoint): void {
       await media.get(1);
       results.push(...Array.from({ length: 8 }, () => upload(KiB)));
       await world.until('all have started', () => world.rpc.load === 12);
-      expect(await failureOf(upload(KiB))).to.include({ reason: 'OVERLOADED', maybeExecuted: false });
+      expect(originalError(await failureOf(upload(KiB)))).to.include({ reason: 'OVERLOADED', maybeExecuted: false });
       state.proceed();
       expect(await Promise.all(results)).to.deep.equal(Array(12).fill(1));
     });
