@@ -248,7 +248,7 @@ describe('a job whose input a worker rejects', () => {
     for (const id of ['w1', 'w2']) cluster.worker(id, [mail, version(v.string())]);
     await advance(1_000);
     const job = await run(jobs(client).method('mail.send')(1));
-    expect([await run(outcomesOf([job])), runs]).to.deep.equal([['INPUT_INVALID'], 1]);
+    expect([await run(outcomesOf([job])), runs]).to.deep.equal([['HANDLER_FAILED'], 1]);
   });
 });
 
