@@ -4,7 +4,7 @@ import type { MetadataWatch } from '../../../../../src/metadata/index.js';
 import type { ForbiddenCall } from '../../../../../src/rpc/index.js';
 import { MetadataCluster, type MetadataClusterOptions } from '../../../../support/metadata-cluster.js';
 
-/** Collects the revisions and keys of a watch's events, and then its error. */
+/** Collects the revisions and keys of a watch's events, and then its error. An identity's first write takes one more revision. */
 function read(watch: MetadataWatch): string[] {
   const told: string[] = [];
   const loop = async (): Promise<void> => {
@@ -52,11 +52,11 @@ describe('the watches of one client', () => {
     expect(calls()).to.deep.equal([1]);
     const before = endpoint.counters.bytesReceived;
     await put('k', 'x'.repeat(10_000));
-    expect(new Set(told.map(String))).to.deep.equal(new Set(['1 k']));
+    expect(new Set(told.map(String))).to.deep.equal(new Set(['2 k']));
     expect(endpoint.counters.bytesReceived - before).to.be.within(10_000, 60_000);
     await cluster.run(Promise.all(watches.slice(1).map((watch) => watch.close())));
     await put('k');
-    expect([cluster.leader.store.machine.watchCount, told[0]]).to.deep.equal([1, ['1 k', '2 k']]);
+    expect([cluster.leader.store.machine.watchCount, told[0]]).to.deep.equal([1, ['2 k', '3 k']]);
     await cluster.run(watches[0]!.close());
     await cluster.clock.advance(50);
     expect([cluster.leader.store.machine.watchCount, ...calls()]).to.deep.equal([0, 0]);
@@ -67,12 +67,12 @@ describe('the watches of one client', () => {
     await put('b');
     await cluster.run(cluster.leader.metadata.txn({ do: ['a', 'b'].map((key) => ({ put: key, value: '' })) }));
     const told = [false, true].map((withPrevious) =>
-      read(metadata.watch({ prefix: '' }, { fromRevision: 2, withPrevious })),
+      read(metadata.watch({ prefix: '' }, { fromRevision: 3, withPrevious })),
     );
     await cluster.clock.advance(100);
     expect(told).to.deep.equal([
-      ['2 a', '2 b'],
-      ['2 a', '2 b again'],
+      ['3 a', '3 b'],
+      ['3 a', '3 b again'],
     ]);
   });
 
@@ -83,11 +83,11 @@ describe('the watches of one client', () => {
     const toldQuick = read(quick);
     for (let at = 0; at < 100; at += 1) await put('long', 'x'.repeat(100_000));
     await put('short');
-    expect(toldQuick).to.deep.equal(['101 short']);
+    expect(toldQuick).to.deep.equal(['102 short']);
     expect(endpoint.counters.bytesReceived).to.be.within(100_000, 400_000);
     const toldSlow = read(slow);
     await cluster.clock.advance(1_000);
-    expect(toldSlow).to.deep.equal(Array.from({ length: 100 }, (_, at) => `${at + 1} long`));
+    expect(toldSlow).to.deep.equal(Array.from({ length: 100 }, (_, at) => `${at + 2} long`));
   });
 
   it('end at the director when their signal is aborted while nobody reads', async () => {
@@ -110,7 +110,7 @@ describe('the watches of one client', () => {
     };
     const { metadata } = start({ access });
     for (let at = 0; at < 2; at += 1) await put('old');
-    await cluster.run(metadata.compact(2));
+    await cluster.run(metadata.compact(3));
     const keys = ['good', 'never', 'busy', 'quiet', 'x'.repeat(5_000_000)];
     const told = [...keys.map((key) => metadata.watch(key)), metadata.watch('old', { fromRevision: 1 })].map(read);
     await cluster.clock.advance(100);
@@ -120,10 +120,10 @@ describe('the watches of one client', () => {
     await cluster.clock.advance(1_000);
     await put('good');
     expect(told.map(String)).to.deep.equal([
-      '4 good',
+      '6 good',
       ...['never', 'busy', 'quiet'].map((key) => `FORBIDDEN {"right":"watch:${key}"}`),
       'KV_TOO_LARGE undefined',
-      'KV_COMPACTED {"oldestRevision":3}',
+      'KV_COMPACTED {"oldestRevision":4}',
     ]);
     expect(audited).to.have.deep.members([...denied].map((right) => ({ right })));
   });
@@ -136,7 +136,7 @@ describe('the watches of one client', () => {
     await put('long', 'x'.repeat(200_000));
     await put('short');
     await cluster.clock.advance(1_000);
-    expect(told.map(String)).to.deep.equal(['MESSAGE_TOO_LARGE undefined', '2 short']);
+    expect(told.map(String)).to.deep.equal(['MESSAGE_TOO_LARGE undefined', '3 short']);
   });
 
   it('leave a director that has lost the leader', async () => {
@@ -147,7 +147,7 @@ describe('the watches of one client', () => {
     cluster.director(1).group.isCutOff = true;
     await put('k');
     await cluster.clock.advance(5_000);
-    expect(told).to.deep.equal([['1 k'], ['1 k']]);
+    expect(told).to.deep.equal([['2 k'], ['2 k']]);
   });
 
   it('do not begin on a connection that has been replaced', async () => {
@@ -167,6 +167,6 @@ describe('the watches of one client', () => {
     const told = [first, second].map(read);
     await put('k');
     await cluster.clock.advance(5_000);
-    expect([server.connectionCount, calls(), told]).to.deep.equal([1, [1], [['1 k'], ['1 k']]]);
+    expect([server.connectionCount, calls(), told]).to.deep.equal([1, [1], [['2 k'], ['2 k']]]);
   });
 });
